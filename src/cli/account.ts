@@ -1,3 +1,4 @@
+/** Registers `lockholm account` and its subcommands, which are in account/. */
 import type { Command } from 'commander';
 import { registerAnnounceRecipient } from './account/announce-recipient.ts';
 import { registerCreate } from './account/create.ts';

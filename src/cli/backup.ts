@@ -1,3 +1,7 @@
+/**
+ * Registers `lockholm backup` and its subcommands, which are in backup/. See
+ * docs/operations/backup-and-restore.md.
+ */
 import type { Command } from 'commander';
 import type { BackupSettings } from './backup/bucket.ts';
 import { registerCreate } from './backup/create.ts';

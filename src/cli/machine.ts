@@ -1,4 +1,7 @@
-/** `lockholm machine`: the same commands for every kind of machine (docs/deployment/hosts.md). */
+/**
+ * Registers `lockholm machine`, which manages key hosts, HSM hosts and volume hosts. See
+ * docs/deployment/hosts.md.
+ */
 import type { Command } from 'commander';
 import { registerGiveUp } from './machine/give-up.ts';
 import { registerList } from './machine/list.ts';

@@ -1,3 +1,7 @@
+/**
+ * Registers `lockholm seal` and most of its subcommands, which are in seal/. The seal is the file that
+ * protects the server's root key. Each of its slots is one method of unsealing it.
+ */
 import type { Command } from 'commander';
 import { registerAdd } from './seal/add.ts';
 import { type CreateSeal, registerCreate } from './seal/create.ts';

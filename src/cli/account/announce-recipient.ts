@@ -1,3 +1,7 @@
+/**
+ * `lockholm account announce-recipient`: asks the custodians to replace an account's age recipient, the
+ * public key to which its new root access keys are encrypted.
+ */
 import type { Command } from 'commander';
 import { requireRequest, withRequestOptions } from '../custodians/request.ts';
 import { FOR_PROVIDERS } from '../help/layout.ts';

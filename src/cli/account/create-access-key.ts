@@ -1,3 +1,4 @@
+/** `lockholm account create-access-key`: creates another root access key for an account. */
 import type { Command } from 'commander';
 import { assertDefined } from '../../base/ids.ts';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';

@@ -1,3 +1,4 @@
+/** `lockholm account create`: creates an account, and delivers its first access keys. */
 import { type Command, Option } from 'commander';
 import { assertDefined } from '../../base/ids.ts';
 import { newAccountId } from '../../server/platform/auth/accounts.ts';

@@ -1,3 +1,7 @@
+/**
+ * `lockholm account join-code`: prints the code with which an account's owner verifies a join file, the file
+ * that gives the owner the server's URL and the account's access keys.
+ */
 import type { Command } from 'commander';
 import { FOR_PROVIDERS } from '../help/layout.ts';
 import { ACCOUNT_HELP } from '../id-arguments.ts';
@@ -30,7 +34,10 @@ export function registerJoinCode(account: Command): void {
   });
 }
 
-/** Asks the server for the code, and shows on standard error what a custodian confirms by passing it on. */
+/**
+ * Fetches the join code from the server. Prints to standard error the details that a custodian confirms by
+ * passing the code on.
+ */
 export async function fetchJoinCode(data: string, AccountId: string, Endpoint?: string, CaBundle?: string) {
   const found = await callOperator(data, 'GetJoinCode', { AccountId, Endpoint, CaBundle });
   printNotice(

@@ -1,6 +1,6 @@
 /**
- * Adds the profiles of a join file to the user's AWS files. It replaces nothing, and an interrupted run can
- * be repeated.
+ * Adds the profiles from a join file, which has a server's URL and an account's access keys, to the user's
+ * AWS config and credentials files. It replaces nothing, and an interrupted run can be repeated.
  */
 
 import { hash } from 'node:crypto';
@@ -23,7 +23,8 @@ import { createPrivateFolder, writePrivateFile } from '../user-state.ts';
 import { unsetCommand } from '../variable-commands.ts';
 
 /**
- * Returns the names of the profiles, the one for daily work first. Rejects with a Failure if a name is taken.
+ * Saves the profiles, and returns their names, beginning with the profile for daily work. Rejects with
+ * Failure if a name is taken.
  */
 export async function saveProfiles(file: JoinFile, wanted: string | undefined): Promise<readonly string[]> {
   const { endpoint, region, ca } = file;
@@ -54,7 +55,7 @@ export async function saveProfiles(file: JoinFile, wanted: string | undefined): 
 export const caFileOf = (config: string, ca: string): string =>
   resolve(dirname(config), `lockholm-ca-${hash('sha256', ca).slice(0, 32)}.pem`);
 
-/** Returns the lines of a profile by which clients recognise the server and its log. */
+/** Returns the lines of a profile that pin the server's CA and the public key of its audit log. */
 export const trustSettings = (
   config: string,
   { ca, logKey }: { readonly ca?: string | undefined; readonly logKey?: string | undefined },
@@ -70,7 +71,10 @@ export function namesProfile(text: string, name: string): boolean {
   return hasProfile(plain, name) || hasProfile(plain, `profile ${name}`);
 }
 
-/** Names the variables that are set and would override a new profile: its endpoint, its Region, or `more`. */
+/**
+ * Warns about environment variables that would override a new profile: its endpoint, its Region, or those in
+ * `more`.
+ */
 export function warnOfOverrides(more: readonly string[]): void {
   for (const name of [
     'AWS_ENDPOINT_URL',
@@ -83,7 +87,10 @@ export function warnOfOverrides(more: readonly string[]): void {
       printNotice(`${name} overrides the profile. To use the profile, run: ${unsetCommand(name)}`);
 }
 
-/** A file must not choose `default`, which would send it the calls that are meant for AWS. */
+/**
+ * Returns the name and access key of each profile. A join file cannot choose the name `default`, because its
+ * server would then receive the calls that are meant for AWS.
+ */
 function profilesOf({ account, name, administrator, root }: JoinFile, wanted: string | undefined) {
   const isUsable = isProfileName(name) && name.toLowerCase() !== 'default' && name !== account;
   const base = wanted ?? (isUsable ? name : `lockholm-${account}`);

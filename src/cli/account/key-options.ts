@@ -1,3 +1,4 @@
+/** The options and argument parsers that the `account` commands share for delivering new access keys. */
 import { Option } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { optionGroup } from '../options.ts';
@@ -39,7 +40,9 @@ export const addKeyOptions = optionGroup((command) =>
     ),
 );
 
-/** Returns the origin of a URL that has nothing else. */
+/**
+ * Parses a server's URL, and returns its origin. Throws Failure if the URL has anything else, such as a path.
+ */
 export function parseEndpoint(given: string): string {
   const url = URL.parse(given);
   if (url?.protocol.startsWith('http') && url.href === `${url.origin}/`) return url.origin;
@@ -49,7 +52,10 @@ export function parseEndpoint(given: string): string {
   );
 }
 
-/** Keeps a private key that is given by mistake from being sent to the server, or repeated in the error. */
+/**
+ * Checks that the argument is an age public key. A private key that is given by mistake is neither sent to
+ * the server nor repeated in the error.
+ */
 export function parseRecipient(given: string): string {
   if (/^age1[a-z0-9]+$/.test(given)) return given;
   throw new Failure('An age recipient begins with age1. To print yours: age-keygen -y KEY-FILE', EXIT_USAGE);

@@ -1,3 +1,4 @@
+/** `lockholm account list`: lists the server's accounts. */
 import type { Command } from 'commander';
 import { callOperator } from '../operator-client.ts';
 import { printJson, printTable } from '../output.ts';

@@ -1,3 +1,7 @@
+/**
+ * `lockholm account recipient`: shows or sets an account's age recipient, the public key to which custodians
+ * encrypt its new root access keys.
+ */
 import type { Command } from 'commander';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';

@@ -52,7 +52,10 @@ export function describeSecuring(
   ];
 }
 
-/** The old access keys still work, so some owners can replace them without help from the operator. */
+/**
+ * Returns the steps for an account that is not suspended. Its old access keys still work, so some owners can
+ * replace them without help from the operator.
+ */
 function stepsIfActive(id: string, target: StepsTarget): readonly string[] {
   if (target.hasCustodians) return ['lockholm account secure --profile PROFILE'];
   return id === FIRST_ACCOUNT

@@ -1,4 +1,7 @@
-/** Ends the access of a person who has left. An interrupted run can be repeated. */
+/**
+ * `lockholm account remove-person`: offboards an SSO user. It ends the user's sessions, deactivates the
+ * access keys that the user created, and lists the access that remains. An interrupted run can be repeated.
+ */
 
 import { type Command, Option } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
@@ -15,7 +18,7 @@ import { printJson, printLines, printNotice } from '../output.ts';
 import { recordChange } from '../partial-changes.ts';
 import { addTaskOptions, allPages } from '../task.ts';
 
-/** Damaged rows may hide people, keys or rights. */
+/** The exit code if damaged database rows may hide users, access keys or permissions. */
 const EXIT_UNFINISHED = 3;
 const DAMAGED =
   'The row of a person is damaged, and may be the one that you mean. That person cannot sign in, but their access keys still work. ' +
@@ -106,7 +109,10 @@ function notKnown(people: readonly model.PersonSummary[], name: string, subject?
   return new Failure(`This account knows no person ${who}. ${advice}`);
 }
 
-/** One call deactivates a limited number of keys. Returns the last result, with the keys of all calls. */
+/**
+ * Repeats RemovePerson until it is done, because one call deactivates a limited number of access keys.
+ * Returns the last result, with the keys from all calls.
+ */
 async function removeAll(api: ApiClient, input: model.RemovePersonRequest): Promise<Removal> {
   const deactivated = new Map<string, model.CreatedKey>();
   for (;;) {

@@ -1,3 +1,7 @@
+/**
+ * `lockholm account resume`: resumes an account that a restore has suspended. It first shows which changes
+ * the restore has undone, and asks for confirmation.
+ */
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { laterCallsPath } from '../../base/files/data-files.ts';
@@ -53,6 +57,7 @@ async function previewResume(data: string, AccountId: string): Promise<ResumeFac
   }
 }
 
+/** Yields the lines that describe the calls made after the restored time, which the restore has undone. */
 async function* laterCalls(
   data: string,
   id: string,

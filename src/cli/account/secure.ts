@@ -1,4 +1,8 @@
-/** Takes an account back after a theft of seal and data. An interrupted run can be repeated. */
+/**
+ * `lockholm account secure`: secures an account after the server's seal and data were stolen. It replaces the
+ * access keys, rotates the KMS keys, and lists the permissions that the attacker may have added. An
+ * interrupted run can be repeated.
+ */
 
 import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -30,7 +34,7 @@ import { filesWithKey, replaceKey } from '../profile-file.ts';
 import { addTaskOptions, ignoreError } from '../task.ts';
 import { findStepsTarget, resumeCommand } from './recovery-steps.ts';
 
-/** The owner must still check the rights, or a key could not be rotated. */
+/** The exit code if the owner must still review permissions, or if a KMS key could not be rotated. */
 const EXIT_UNFINISHED = 3;
 
 const defineCommand = (account: Command) =>
@@ -90,7 +94,10 @@ export function registerSecure(account: Command): void {
   });
 }
 
-/** Only the operator can resume an account, so there are no lines without access to the server's socket. */
+/**
+ * Returns the step that resumes a suspended account. Only the operator can do that, so the result is empty
+ * without access to the operator socket.
+ */
 async function resumeLines(api: ApiClient, { data }: Options): Promise<readonly string[]> {
   const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
   const suspended = status?.Backup.SuspendedAccounts ?? [];
@@ -103,7 +110,10 @@ async function resumeLines(api: ApiClient, { data }: Options): Promise<readonly 
   ];
 }
 
-/** The old key goes first, because inactive keys count towards a user's limit of two. */
+/**
+ * Returns the commands that replace a user's access key. The old key is deleted first, because inactive keys
+ * count towards a user's limit of two.
+ */
 const newKeyLines = (user: string, accessKeyId: string, options: Options) => [
   `User ${user} needs a new access key:`,
   ...[
@@ -122,8 +132,8 @@ const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, opti
 ];
 
 /**
- * Returns the credentials files that have an access key. Those in the data folder never get a new key,
- * because the thief may get that folder again.
+ * Returns the credentials files that have an access key. Files in the data folder are excluded, because the
+ * attacker may steal that folder again.
  */
 async function findFiles({ data }: Options, accessKeyId: string) {
   const all = await filesWithKey([awsFiles(process.env)[1], join(data, 'credentials')], accessKeyId);
@@ -133,7 +143,8 @@ async function findFiles({ data }: Options, accessKeyId: string) {
 }
 
 /**
- * `login` saves the root access key beside the profile for daily work, which printed commands name.
+ * Loads the profile NAME-root if it exists, and otherwise the named profile. `login` saves the root access
+ * key under that name, while printed commands name the profile for daily work.
  */
 async function loadRootProfile(options: Options): Promise<Profile> {
   const { env } = process;
@@ -143,7 +154,10 @@ async function loadRootProfile(options: Options): Promise<Profile> {
   return loadProfile(hasRoot ? root : options);
 }
 
-/** The new key is saved before the old ones end, so that a crash cannot lock the owner out. */
+/**
+ * Deactivates the stolen access keys, after replacing the caller's own key if necessary. The new key is saved
+ * first, so that a crash cannot lock the owner out.
+ */
 async function endStolenAccess(options: Options) {
   const old = await loadRootProfile(options);
   const api = new ApiClient(old, options);
@@ -166,7 +180,10 @@ async function endStolenAccess(options: Options) {
   return { profile, result: await new ApiClient(profile, options).call(model, 'SecureAccount', {}) };
 }
 
-/** The thief lacks the operator's socket. With custodians, one operator cannot use it for this. */
+/**
+ * Creates a root access key through the operator socket, which the attacker cannot reach. Returns undefined
+ * for a tenant, or if the call needs the custodians' approval.
+ */
 async function askOperator(api: ApiClient, options: Options): Promise<ProfileKey | undefined> {
   if (isTenant(options)) return undefined;
   const { Account: AccountId } = await api.call(model, 'GetCheckpoint', {});
@@ -210,7 +227,10 @@ async function renewProfiles(
   return others;
 }
 
-/** A user can have only two keys, and the thief may have added the second. */
+/**
+ * Replaces a user's access key. The old key is deleted first, because a user can have only two, and the
+ * attacker may have added the second.
+ */
 async function renewUserKey(api: ApiClient, UserName: string, AccessKeyId: string): Promise<ProfileKey> {
   await api.iam('DeleteAccessKey', { UserName, AccessKeyId });
   recordChange(`The access key ${AccessKeyId} of ${UserName}`, 'was deleted.');
@@ -221,7 +241,10 @@ async function renewUserKey(api: ApiClient, UserName: string, AccessKeyId: strin
   };
 }
 
-/** Returns a sentence for each key that refuses, as one may whose policy the thief has changed. */
+/**
+ * Rotates the KMS keys, and returns a message for each failure. A rotation can fail if the attacker has
+ * changed the key policy.
+ */
 async function rotateKeys(profile: Profile, arns: readonly string[]): Promise<readonly string[]> {
   const failures: string[] = [];
   for (const KeyId of arns) {

@@ -1,4 +1,8 @@
-/** The options with which commands reach a repository in a bucket, and open its encryption. */
+/**
+ * The options that the `backup` commands share for accessing a repository in an S3 bucket and for naming the
+ * seal, with the functions that open the repository. A repository in a bucket is encrypted with a key that is
+ * derived from the server's root key, so decrypting it requires the seal.
+ */
 
 import { type Command, type CommandUnknownOpts, Option } from 'commander';
 import type { Proxies } from '../../base/net/proxy.ts';
@@ -22,6 +26,7 @@ import { type Flags, givenFlags } from '../program.ts';
 import type { ServeFlag } from '../serve.ts';
 import { decryptShares } from '../unseal.ts';
 
+/** Returns the decrypted Shamir shares that the user has supplied for a seal. */
 export type FindShares = (state: SealState) => Promise<readonly string[]>;
 
 /** The server's settings that commands need. Each function merges flags, environment and settings file. */
@@ -78,7 +83,8 @@ export const addShareOption = optionGroup((command) =>
 );
 
 /**
- * Returns the given flags that mean the same as for the server. A restore's `--objects` may also be a folder.
+ * Returns the given flags that are also server settings. It omits the `--objects` flags, because a restore
+ * interprets those itself.
  */
 export const settingFlags = (command: CommandUnknownOpts): Flags =>
   Object.fromEntries(Object.entries(givenFlags(command)).filter(([name]) => !name.startsWith('objects')));
@@ -102,7 +108,10 @@ export const openClient = (
   settings: BackupSettings,
 ): BucketClient => new BucketClient(settings.bucket(settingFlags(command), url));
 
-/** Returns the encrypted objects of a bucket or of its copy in a folder, and undefined for a plain folder. */
+/**
+ * Opens an encrypted repository: a bucket, or a copy of a bucket in a folder. Returns undefined for an
+ * ordinary repository in a folder.
+ */
 export const openEncrypted = async (
   repository: string,
   command: CommandUnknownOpts,
@@ -122,6 +131,7 @@ export const givenShares =
     return shares;
   };
 
+/** Returns the cipher for a repository in a bucket. Its key comes from the seal or the key host. */
 export async function openCipher(
   command: CommandUnknownOpts,
   settings: BackupSettings,
@@ -129,7 +139,9 @@ export async function openCipher(
   return new RepositoryCipher(await settings.key(settingFlags(command), givenShares(command)));
 }
 
-/** Rejects if the seal does not open the point, and warns if that could not be checked. */
+/**
+ * Rejects if the seal cannot decrypt the recovery point. Prints a warning if that could not be fully checked.
+ */
 export async function checkSeal(
   command: CommandUnknownOpts,
   settings: BackupSettings,

@@ -1,4 +1,4 @@
-/** Describes the keys that the backups of an HSM cluster lack. */
+/** Describes the KMS keys whose material is missing from the backups of an HSM cluster. */
 import type { ShownSavedCluster } from '../../server/services/cloudhsm/operator/saved-clusters.ts';
 
 /** The maximum number of key ids in a message. */

@@ -1,3 +1,4 @@
+/** `lockholm backup create`: has the running server write an on-demand backup, and waits for the result. */
 import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -48,7 +49,10 @@ export function registerCreate(backup: Command): void {
   });
 }
 
-/** The backup exists by now, so a server that does not answer causes no failure. */
+/**
+ * Warns that the backup lacks the keys of HSMs on other machines. The backup already exists, so the command
+ * does not fail if the server is unreachable.
+ */
 async function nameRemoteClusters(data: string): Promise<void> {
   const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
   const remote = status?.HsmClusters.filter(({ Elsewhere }) => Elsewhere).map(({ ClusterId }) => ClusterId);

@@ -1,3 +1,4 @@
+/** `lockholm backup delete`: deletes the files of a backup, or records that they no longer exist. */
 import type { Command } from 'commander';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';

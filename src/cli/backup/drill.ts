@@ -1,3 +1,7 @@
+/**
+ * `lockholm backup drill`: runs a restore drill, and prints its result. The drill, in server/drill/, restores
+ * the backup into a temporary copy and checks that the data can be decrypted.
+ */
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
@@ -66,6 +70,7 @@ const adviceFor = ({ losses, damaged, repository }: DrillResult): string =>
     ? `To see what is missing or damaged: lockholm backup verify ${quoteForShell(repository)}`
     : 'The server has not backed up everything yet. Repeat the drill in a minute; lockholm status shows a lasting cause.';
 
+/** Parses `--scratch` into an absolute path. Throws InvalidArgumentError unless the folder exists. */
 export function toScratchFolder(given: string): string {
   if (statSync(given, { throwIfNoEntry: false })?.isDirectory()) return resolve(given);
   throw new InvalidArgumentError('Name a folder that exists.');

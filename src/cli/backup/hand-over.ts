@@ -1,3 +1,7 @@
+/**
+ * `lockholm backup hand-over`: prepares a planned move to another server. The server stops accepting requests
+ * and writes a final recovery point, so a restore from that recovery point loses no change.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, InvalidArgumentError } from 'commander';
 import { printable } from '../../base/text/printable.ts';
@@ -10,7 +14,7 @@ import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 
 const POLL_MS = 250;
-/** The server reports its own time limit, so the command waits a little longer. */
+/** Extra time to wait beyond `--timeout`, so that the server can report the timeout itself. */
 const EXTRA_MS = 10_000;
 
 const defineCommand = (backup: Command) =>
@@ -70,7 +74,7 @@ async function cancel(options: Options): Promise<void> {
   else print('The server serves again.');
 }
 
-/** Returns the state that follows these stages. */
+/** Polls the hand-over until it is in none of `stages`, and returns its state. Rejects on a timeout. */
 async function waitWhile(stages: readonly string[], { data, timeout }: Options) {
   const line = progressLine();
   const end = performance.now() + timeout * 1000 + EXTRA_MS;

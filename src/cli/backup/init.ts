@@ -1,3 +1,4 @@
+/** `lockholm backup init`: creates an empty repository for continuous backup, in a folder or a bucket. */
 import { dirname, resolve } from 'node:path';
 import type { Command, CommandUnknownOpts } from 'commander';
 import { findOtherOwner } from '../../base/files/folder-owner.ts';

@@ -1,3 +1,4 @@
+/** `lockholm backup list`: prints the backups of which the server has a record. */
 import type { Command } from 'commander';
 import type { BackupDescription } from '../../server/backup/operations/describe-backup.ts';
 import { callOperator } from '../operator-client.ts';
@@ -31,12 +32,13 @@ export function registerList(backup: Command): void {
   });
 }
 
-/** Prints which points of repositories lack content, and whose. */
+/** Prints the content that is missing from the recovery points of each repository. */
 export function printIncomplete(backups: readonly BackupDescription[]): void {
   for (const { Path, Losses } of backups.filter(({ Kind }) => Kind === 'repository'))
     for (const loss of Losses) print(`The backup in ${Path} is incomplete: ${loss}.`);
 }
 
+/** Whether the record stands for backups that the old server may have made after the restored time. */
 const isPlaceholder = ({ Kind, Status }: BackupDescription): boolean =>
   Kind === 'unknown' && Status === 'Complete';
 

@@ -1,6 +1,6 @@
 /**
- * The options of a restore that say where the content of objects goes. They are named like the server's
- * settings.
+ * The `--objects` options of a restore, which name the external bucket that receives the content of objects.
+ * They have the same names as the server's settings.
  */
 
 import { resolve } from 'node:path';

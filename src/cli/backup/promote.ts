@@ -1,3 +1,7 @@
+/**
+ * `lockholm backup promote`: puts a restored server into production, and prints the steps that remain for its
+ * accounts and key stores. Other commands that restore a server print the same steps.
+ */
 import type { Command } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import { restoreCommand } from '../../keys/hsm/client/address.ts';
@@ -47,9 +51,10 @@ export function setPromotionExitCode({ UnsecuredAccounts }: Promoted): void {
 }
 
 /**
- * Returns the lines that say what to do with the accounts after a promotion. A backup from before a
- * compromise has no record of it, so the server cannot refuse to resume them until the operator has recorded
- * it.
+ * Returns the lines that explain what to do with the accounts after a promotion.
+ *
+ * A backup from before a compromise has no record of that compromise. The server can refuse to resume the
+ * accounts only after the operator has recorded it, so these lines ask the operator to do that first.
  */
 export function describeAccountSteps(
   { SuspendedAccounts, UnsecuredAccounts, MayBeCompromised }: Promoted,
@@ -85,7 +90,10 @@ export function describeAccountSteps(
   ];
 }
 
-/** No account can be secured yet, because the stolen seal would open its new access key. */
+/**
+ * Returns the steps that rotate a stolen seal. No account can be secured before the rotation, because the
+ * stolen seal could decrypt its new access key.
+ */
 const describeStolenSeal = (target: StepsTarget): readonly string[] => [
   'A compromise is recorded, and the stolen seal is still in use, so the accounts stay suspended.',
   'If you restored with lockholm init --restore --stolen, repeat that command. Otherwise run:',
@@ -123,8 +131,9 @@ export function describeLockedKeyStores({
 }
 
 /**
- * Follows the condition that nothing was revoked after the restored time. A short time to the disaster does
- * not show that, because a revocation does not wait for a repository that is slow or down.
+ * Advice on how to check that nothing was revoked after the restored time, which `--up-to-date` asserts. A
+ * recent recovery point does not prove that, because a revocation does not wait for a repository that is slow
+ * or unavailable.
  */
 export const UP_TO_DATE_ADVICE = [
   'To check, search the old server’s log from that time on: it must not contain "acknowledged without a backup".',
@@ -133,9 +142,11 @@ export const UP_TO_DATE_ADVICE = [
 ];
 
 /**
- * Returns the lines for a shell that promote a restored server. With custodians they write the file
- * `request`, and have it signed. `flags` select the server. Both are quoted already, and `flags` begins with
- * a space.
+ * Returns the shell commands that promote a restored server. If the server has custodians, the commands write
+ * an approval request and have the custodians sign it.
+ *
+ * @param flags The flags that select the server, quoted for a shell, with a leading space.
+ * @param request The name of the request file, quoted for a shell.
  */
 export function promotionCommands(
   { newestPoint, custodians = [] }: PendingRestore,
@@ -143,7 +154,7 @@ export function promotionCommands(
   request: string,
 ): readonly string[] {
   const promote = `lockholm backup promote${newestPoint === null ? '' : ' --up-to-date'}${flags}`;
-  // Nothing has authenticated these names yet.
+  // These names come from the backup, and have not been authenticated yet.
   const [first, ...others] = custodians.map((name) => quoteForShell(printable(name)));
   if (first === undefined) return [promote];
   const approve = `lockholm custodians approve ${request} --key SSH-KEY`;

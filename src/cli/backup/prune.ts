@@ -1,3 +1,6 @@
+/**
+ * `lockholm backup prune`: takes a new snapshot, and erases all earlier recovery points of the repository.
+ */
 import type { Command } from 'commander';
 import { repeat } from '../../base/scheduling/repeat.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
@@ -9,14 +12,16 @@ import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 
-/** Says what pruning erases. Rejects with a Failure if the server has no repository. */
+/**
+ * Returns the lines that describe what pruning erases. Rejects with Failure if the server has no repository.
+ */
 async function effectsOf(data: string, allowsIncomplete: boolean): Promise<readonly string[]> {
   const { Repository, Drill } = (await callOperator(data, 'GetStatus', {})).Backup;
   if (Repository === undefined || Drill) throw new Failure('This server writes to no repository.');
   const { Backups } = await callOperator(data, 'ListBackups', {});
   const record = Backups.findLast(({ Path, Status }) => Path === Repository && Status === 'Complete');
   const isInBucket = isBucketUrl(Repository);
-  // The record of a bucket keeps the time of its first point, even if that was pruned.
+  // The record of a bucket keeps the time of its first recovery point, even if that was pruned.
   const period = record === undefined || isInBucket ? '' : `, from ${record.Created} until now`;
   return [
     `This takes a new snapshot, and erases all earlier recovery points in ${Repository}${period}, for all accounts.`,

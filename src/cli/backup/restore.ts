@@ -1,3 +1,8 @@
+/**
+ * `lockholm backup restore`: restores a backup into a new data folder or an empty PostgreSQL database, and
+ * prints the commands that start and promote the restored server. The restore itself is in
+ * server/backup/restore/.
+ */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -82,7 +87,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     const seal = settings.hasKeyHost(settingFlags(self)) ? undefined : settings.seal(settingFlags(self));
     const client = await openEncrypted(folder, self, settings);
     const repository = client && bucketRepository(client, await openCipher(self, settings));
-    // These load the services, which the other commands do not need.
+    // These modules are imported late because they load the services, which other commands do not need.
     const { restoreBackup } = await import('../../server/backup/restore/restore.ts');
     const { allTables: tables } = await import('../../server/operator/subsystems.ts');
     const line = progressLine();
@@ -108,7 +113,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       objectBucket,
       database: postgres?.database,
       volumeData,
-      // A point in a bucket could not have been read with another seal.
+      // A repository in a bucket needs no such check, because only the right seal can decrypt it.
       ...(client === undefined && { checkSeal: (point: SealedPoint) => checkSeal(self, settings, point) }),
       progress: (bytes) => line.show(`${readableSize(bytes)} read`),
       chosen(time, known) {
@@ -161,8 +166,8 @@ export function parseInstant(given: string): number {
 }
 
 /**
- * Returns the command that points a service from `lockholm init` to the restored folder, if its settings name
- * another one. Without it, the next start of the service would open the replaced data.
+ * Returns the command that switches a service from `lockholm init` to the restored folder, if its
+ * configuration names another folder. Without it, the next start of the service would open the old data.
  */
 function switchFolderCommands({ data, config }: Options): readonly string[] {
   const found = findSettingsFile(config);
@@ -172,7 +177,10 @@ function switchFolderCommands({ data, config }: Options): readonly string[] {
   return [`  lockholm admin set data=${quoteForShell(folder)} --config ${quoteForShell(file)}`];
 }
 
-/** Warns that the printed commands lack the seal, TLS and other settings of this machine's server. */
+/**
+ * Returns a warning if this machine has an installed server whose settings, such as its seal and TLS, the
+ * printed commands do not use.
+ */
 function unusedSettingsWarning({ config }: Options): readonly string[] {
   const installed = findSettingsFile(config) === undefined ? findInstalledFile() : undefined;
   if (installed === undefined) return [];
@@ -182,6 +190,7 @@ function unusedSettingsWarning({ config }: Options): readonly string[] {
   ];
 }
 
+/** Returns the lines that report the restore, and explain how to inspect or promote the restored server. */
 function nextSteps(
   restore: PendingRestore & { readonly isFinal: boolean },
   seal: string | undefined,

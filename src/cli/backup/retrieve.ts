@@ -1,4 +1,7 @@
-/** `lockholm backup retrieve` (docs/operations/backup-and-restore.md, "Recover deleted objects"). */
+/**
+ * Registers `lockholm backup retrieve`, which restores objects from the backup into the running server. The
+ * steps are in retrieve/run.ts. See docs/operations/backup-and-restore.md, "Recover deleted objects".
+ */
 
 import type { Command } from 'commander';
 import type { Flags } from '../program.ts';

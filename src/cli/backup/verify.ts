@@ -1,3 +1,7 @@
+/**
+ * `lockholm backup verify`: checks every file of a backup against its hash, without a running server. An
+ * encrypted repository is also decrypted and authenticated if the user names the seal or the key host.
+ */
 import type { Command } from 'commander';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { printable } from '../../base/text/printable.ts';

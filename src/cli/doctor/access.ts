@@ -1,4 +1,7 @@
-/** Checks that others are kept out. */
+/**
+ * The checks of `lockholm doctor` for access control: credentials, TLS, SSO, proxies, the sandbox, the
+ * custody declarations and the custodians.
+ */
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -64,7 +67,10 @@ const tls: Check = (checkup) => {
     : problem('Clients use plain HTTP.', mend);
 };
 
-/** The server renews the certificate of `tls: auto`, so only its authority can expire. */
+/**
+ * Checks that the TLS certificate is not about to expire. With `tls: auto` it checks the CA instead, because
+ * the server renews its own certificate.
+ */
 function checkExpiry({ settings: { tlsCert, data }, command, set }: Checkup) {
   const path = tlsCert ?? authorityPath(data);
   if (tlsCert === null && !existsSync(path)) return skipped(`The CA certificate ${path} does not exist yet.`);
@@ -95,7 +101,10 @@ const signIn: Check = (checkup) => {
   );
 };
 
-/** The provider and the roles are rows of the account, which its administrators can delete. */
+/**
+ * Checks that the account still has the identity provider and the roles for SSO. Its administrators can
+ * delete them.
+ */
 function checkAccount(checkup: Checkup, issuer: string) {
   const { settings, status, file, command } = checkup;
   const { signInClient, signInAccount } = settings;
@@ -128,7 +137,10 @@ function checkAccount(checkup: Checkup, issuer: string) {
   }
 }
 
-/** A network of more than 65,536 IPv4 addresses, or more than one IPv6 site, is not only a proxy's. */
+/**
+ * Whether a network is too large to contain only trusted machines: more than 65,536 IPv4 addresses, or more
+ * than one IPv6 site.
+ */
 export const isWide = (network: string): boolean =>
   Number(network.split('/')[1]) < (network.includes(':') ? 48 : 16);
 
@@ -171,7 +183,7 @@ const dev: Check = (checkup) => {
   return access === undefined ? NEEDS_SERVER : PASSED;
 };
 
-/** From this version on, Landlock keeps a process from the sockets of service managers. */
+/** The first Landlock ABI version that can block access to the sockets of service managers. */
 const SOCKETS_ABI = 9;
 const SANDBOX_PAGE = `less ${quoteForShell(join(programFolder, '..', 'docs/deployment/sandbox.md'))}`;
 
@@ -227,7 +239,10 @@ const sandbox: Check = (checkup) => {
   );
 };
 
-/** The custody report uses the facts that the server has loaded, and may flatter without the others. */
+/**
+ * Checks that the custody declarations are complete and loaded. Otherwise the custody report may understate
+ * access.
+ */
 const facts: Check = ({ settings, status, command }) => {
   const missing = missingFacts(settings.facts);
   const saved = new Set(settings.facts.map(({ fact, about }) => factText(fact, about)));
@@ -240,7 +255,7 @@ const facts: Check = ({ settings, status, command }) => {
   );
 };
 
-/** Rows of a database need not keep the order of members. */
+/** Returns a comparable form of a fact. It sorts the fields, because a database need not keep their order. */
 const factText = (fact: string, about: Readonly<Record<string, string>>): string =>
   JSON.stringify([fact, Object.entries(about).toSorted()]);
 

@@ -25,13 +25,15 @@ export interface Finding {
   readonly Command?: string;
   /** Set on a problem that `--accept` does not cover. */
   readonly IsFault?: true;
-  /** Tells a problem from the others of its check. One problem of each check may go without. */
+  /** Distinguishes this problem from others of the same check. One problem of each check may omit it. */
   readonly Cause?: string;
 }
 
 /**
- * `--accept` stays in scripts for years, so it must not hide another problem that arises later. A check that
- * can find several gives them causes, which are accepted one by one, as `CHECK:CAUSE`.
+ * Returns a finding that fails the command unless `--accept` names it.
+ *
+ * `--accept` stays in scripts for years, so it must not hide a different problem that arises later. A check
+ * that can find several problems therefore gives each a cause, which is accepted as `CHECK:CAUSE`.
  */
 export const problem = (Detail: string, Command: string, Cause?: string): Finding => ({
   Level: 'problem',
@@ -46,7 +48,7 @@ export const fault = (Detail: string, Command: string): Finding => ({
 });
 export const note = (Detail: string, Command: string): Finding => ({ Level: 'note', Detail, Command });
 
-/** The result of a check that did not run. `Detail` gives the reason, and `Command` a remedy, if any. */
+/** The result of a check that did not run. `Detail` gives the reason, and `Command` a remediation, if any. */
 export const skipped = (Detail: string, Command?: string): Finding => ({
   Level: 'skipped',
   Detail,
@@ -62,28 +64,29 @@ export function passUnless(...candidates: readonly (Finding | false)[]): Finding
   return [first, ...others];
 }
 
-/** A result cannot be empty, so a check that returns early has to state whether it passed or was skipped. */
+/** The result of a check. It cannot be empty, so a check has to state whether it passed or was skipped. */
 export type Findings = Finding | readonly [Finding, ...Finding[]];
 export type Check = (checkup: Checkup) => Findings | Promise<Findings>;
 
-/** The code of the server that the command needs. */
+/** The functions of the server that `doctor` needs. The caller supplies them. */
 export interface DoctorParts {
   settings(flags: Flags): Settings;
   startProblems(settings: Settings): Promise<readonly string[]>;
   describeSeal(settings: Settings): Promise<SealState>;
 }
 
+/** The input of every check: the machine's settings and state, which `examine` collects once. */
 export interface Checkup {
-  /** The next start uses these. A running server may have others, so checks look at its status too. */
+  /** The settings for the next start. A running server may have others, so checks also read its status. */
   readonly settings: Settings;
-  /** Undefined on a server. */
+  /** The kind of host, or undefined on a server. */
   readonly kind: KindName | undefined;
-  /** Whether drills run on another node, which alone has their record. */
+  /** Whether restore drills run on another node. Only that node has their results. */
   readonly isAnotherNode: boolean;
   readonly status: Status | undefined;
   /**
-   * Why there is no status. `isRunning` is set for a server that is sealed or held, or lacks its database or
-   * key host, and for every other machine that runs.
+   * Why there is no status. `isRunning` is true for a running host, and for a server that is sealed, is in
+   * recovery mode, or cannot reach its database or key host.
    */
   readonly outage: { readonly reason: string; readonly isRunning: boolean } | undefined;
   readonly startProblems: readonly string[];
@@ -93,7 +96,7 @@ export interface Checkup {
   readonly seals: readonly SealState[];
   /** Why the seal of the settings cannot be read, or why its key host is unavailable. */
   readonly sealProblem: string | undefined;
-  /** The absolute path of the settings file. */
+  /** The absolute path of the configuration file. */
   readonly file: string | undefined;
   /** The options of `systemctl` that select the server's service manager. */
   readonly manager: readonly string[];
@@ -155,7 +158,10 @@ async function askStatus(data: string): Promise<Pick<Checkup, 'status' | 'outage
   );
 }
 
-/** A running server connects itself. Otherwise this process connects, on the configured routes. */
+/**
+ * Tests the connections to other services. A running server runs the tests itself. Otherwise this process
+ * runs them, with the configured proxies.
+ */
 async function askDependencies(
   settings: Settings,
   status: Status | undefined,
@@ -173,7 +179,10 @@ async function askDependencies(
   );
 }
 
-/** The status reports an unreachable key host or volume host, but an HSM host only through its HSMs. */
+/**
+ * Returns the results of the server's connection tests, plus any disconnected HSM hosts. The status reports
+ * an unreachable key host or volume host directly, but an HSM host only through its HSMs.
+ */
 async function askRunningServer(data: string): Promise<readonly Dependency[]> {
   const { Dependencies } = await callOperator(data, 'TestConnections', {});
   const { Machines } = await callOperator(data, 'ListMachines', {});

@@ -20,7 +20,7 @@ export function checkProviderConnection({ dependencies, command }: Checkup) {
   );
 }
 
-/** The identity provider belongs to the check `sign-in`. */
+/** Checks every connection except that to the identity provider, which the check `sign-in` covers. */
 const connections: Check = (checkup) => {
   const { dependencies, command } = checkup;
   const others = dependencies?.filter(({ Setting }) => Setting !== 'sign-in');
@@ -33,7 +33,10 @@ const connections: Check = (checkup) => {
   );
 };
 
-/** A setting that is a list has one cause for each host, so that accepting one does not hide the others. */
+/**
+ * Returns the cause for `--accept`. A setting that lists several hosts has one cause for each, so that
+ * accepting one does not hide the others.
+ */
 function causeOf({ Setting, Target }: Dependency): string {
   if (Setting === 'machines') return Target;
   return ['witnesses', 'web-identity-issuers'].includes(Setting) ? new URL(Target).host : Setting;

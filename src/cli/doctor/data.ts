@@ -1,4 +1,7 @@
-/** Checks that the data would survive the loss of a disk, and that a copy of one disk would not open it. */
+/**
+ * The checks of `lockholm doctor` for the data, the seal and the backups. The data must survive the loss of a
+ * disk, and a copy of one disk must not be enough to decrypt it.
+ */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DAY_MS } from '../../base/clock.ts';
@@ -32,7 +35,8 @@ const ON_FIRST_NODE = skipped(
 );
 
 /**
- * Returns the folder on the same disk as `path` that the seal opens, if any. A node's own folder has no keys.
+ * Returns a folder that is on the same disk as `path` and has data that the seal decrypts, if any. The data
+ * folder of a cluster node does not count, because it has no keys.
  */
 export function findDataBeside(
   path: string,
@@ -45,7 +49,10 @@ export function findDataBeside(
   return folders.find((folder) => shareDisk(path, folder));
 }
 
-/** A slot's program counts as being on the disk unless the operator declared otherwise. */
+/**
+ * Whether a copy of the disk is enough to unseal with this slot. A slot that runs a program counts, unless
+ * the operator has declared it with `--off-disk`.
+ */
 const opensAlone = ({ Kind, OffDisk }: { readonly Kind: string; readonly OffDisk: boolean }): boolean =>
   Kind !== 'quorum' && !OffDisk;
 
@@ -98,7 +105,10 @@ const sealCopy: Check = (checkup) => {
   );
 };
 
-/** Asks for a new copy of the settings only if a restore would otherwise fail or be less safe. */
+/**
+ * Evaluates the recovery folder's copy of the configuration file. An outdated copy is reported only if a
+ * restore with it would fail or be less safe.
+ */
 function judgeSettingsCopy(copy: string, path: string, renew: string) {
   const [saved, present] = [copy, path].map((each) => readAsRestored(each, path));
   if (saved === undefined || present === undefined)
@@ -117,7 +127,10 @@ const noteRenewal = ({ cert, key }: RenewedCertificate, folder: string) =>
     [cert, key].map(({ path, copy }) => copyCommand(path, join(folder, copy))).join(' && '),
   );
 
-/** `lockholm init --restore` needs these copies. They can be compared only while their disk is connected. */
+/**
+ * Checks the recovery folder's copies of the files that `lockholm init --restore` needs. They can be compared
+ * only while the folder's disk is connected.
+ */
 const recoveryCopies: Check = ({ settings, file }) => {
   const { recoveryFolder: folder } = settings;
   if (folder === null) return skipped('No recovery folder is configured.');
@@ -148,7 +161,10 @@ const recoveryCopies: Check = ({ settings, file }) => {
 const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
   Generation > 1 || Slots.length + RemovedSlots.length > 1;
 
-/** The copy belongs in a safe. Then only a drill with it shows that it is current. */
+/**
+ * Checks a copy of the seal that is not connected, as is normal for one in a safe. Only a restore drill with
+ * that copy shows that it is current.
+ */
 async function checkAbsentCopy({ settings, seals, command }: Checkup, copy: string, renew: string) {
   const last = await readLastDrill(settings.data);
   if (last?.passed && last.seal === copy && last.time > statSync(settings.seal).mtimeMs) return PASSED;
@@ -169,7 +185,10 @@ const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
   return existsSync(path) ? PASSED : skipped(`${path} does not exist, or this user cannot read it.`);
 };
 
-/** The server cannot see the machine that pulls, so this check never passes. A declaration ends its note. */
+/**
+ * Checks that an off-site backup is declared. The server cannot see the backup machine, so this check never
+ * passes: it gives a note, or is skipped once there is a declaration.
+ */
 const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) => {
   if (path === null) return skipped('There is no backup to copy off-site.');
   if (holdersIn(facts).length > 0)
@@ -185,7 +204,7 @@ const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) => {
   );
 };
 
-/** These are notes, because only the owner of the HSMs can mend them. */
+/** Checks that HSM keys are backed up. Its findings are notes, because only the HSMs' owner can fix them. */
 const hsmBackup: Check = (checkup) => {
   if (checkup.status === undefined) return NEEDS_SERVER;
   const { HsmClusters, KeyStores, Backup } = checkup.status;
@@ -257,7 +276,7 @@ const checksums: Check = ({ status }) => {
   );
 };
 
-/** The checks that apply only to nodes. */
+/** The checks that apply only to the nodes of a high-availability cluster. */
 export const postgresChecks = { checksums };
 
 export const dataChecks = {

@@ -1,4 +1,7 @@
-/** The checks on a machine that works for a server. Its declaration names those that apply. */
+/**
+ * The checks of `lockholm doctor` for a key host, HSM host or volume host. The entry in `machineKinds` lists
+ * the checks that apply to each kind.
+ */
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as model from '../../base/aws/shapes/lockholm.ts';
@@ -79,7 +82,7 @@ const addresses: Check = ({ settings, file }) => {
   );
 };
 
-/** Only the running key host has tried the programs of its slots. */
+/** Checks the key host's seal. Only a running key host can report whether the programs of its slots work. */
 const seal: Check = async ({ settings, outage, seals: [stored], sealProblem, command }) => {
   if (stored === undefined) return fault(sealProblem ?? '', RESTORE);
   const state = await describeSeal(settings.data).catch(() => stored);
@@ -92,7 +95,10 @@ const seal: Check = async ({ settings, outage, seals: [stored], sealProblem, com
   return [fault(waitingFor({ ...state, KeyHost }), command('seal', 'unseal')), ...advice];
 };
 
-/** A drill on the server leaves no record here, so an absent copy cannot be judged. */
+/**
+ * Checks the copy of the seal, if it is connected. A restore drill on the server leaves no record on the key
+ * host, so a disconnected copy cannot be evaluated.
+ */
 const sealCopy: Check = (checkup) => {
   const { settings, command } = checkup;
   const copy = settings.recoveryFolder === null ? undefined : join(settings.recoveryFolder, SEAL_COPY);
@@ -119,7 +125,7 @@ const hsmBackup: Check = async (checkup) =>
       ),
   );
 
-/** Asks the server what the tenant's account knows about this machine. */
+/** Checks that this host is registered in the tenant's account, and that the server is connected to it. */
 const account: Check = async (checkup) => {
   const { data, servers } = checkup.settings;
   const profile = servers.profile ?? undefined;
@@ -148,7 +154,10 @@ const account: Check = async (checkup) => {
   }
 };
 
-/** Attended HSMs are locked after each start of their machine, so this is a note. */
+/**
+ * Returns a note for each cluster with an inactive HSM. That is not a problem, because HSMs with manual
+ * unlock are locked after every start of their host.
+ */
 const findInactiveHsms = ({ Clusters = [] }: model.HsmMachine, options: ProfileOptions) =>
   Array.fromAsync(Clusters, async ({ ClusterId, Region: region, HsmIds }) => {
     const { Hsms = [] } = await describeCluster(await ApiClient.open({ ...options, region }), ClusterId);
@@ -179,6 +188,6 @@ export const machineChecks: Readonly<Record<MachineCheck, Check>> = {
   account,
 };
 
-/** Returns the checks that the declaration of a kind names. */
+/** Returns the checks for a kind of host. */
 export const checksOf = (kind: KindName): Readonly<Record<string, Check>> =>
   Object.fromEntries(machineKinds[kind].checks.map((name) => [name, machineChecks[name]]));

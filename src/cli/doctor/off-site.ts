@@ -1,4 +1,7 @@
-/** The checks of an off-site backup machine. They need no server, and use nothing that the server wrote. */
+/**
+ * The checks of `lockholm doctor` on an off-site backup machine: the age of the last good pull, and the state
+ * of its service. They need no server, and use nothing that the server wrote.
+ */
 import { existsSync } from 'node:fs';
 import { DAY_MS } from '../../base/clock.ts';
 import {
@@ -13,7 +16,7 @@ import {
 import { quoteForShell } from '../output.ts';
 import { type Finding, type Findings, fault, passUnless, problem, skipped } from './check.ts';
 
-/** The timer runs daily, and a pull may take 20 hours. */
+/** The maximum age of the last good pull. The timer runs daily, and a pull may take 20 hours. */
 const MAX_AGE_MS = 2 * DAY_MS;
 const MINUTE_MS = 60_000;
 

@@ -1,4 +1,4 @@
-/** Checks that the server runs, would start again, and is watched. */
+/** The checks of `lockholm doctor` that the server is running, would start again, and is monitored. */
 
 import { existsSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
@@ -68,7 +68,8 @@ const settings: Check = (checkup) => {
     set,
   } = checkup;
   const atStart = startProblems.map((text) => fault(text, command('serve', '--check')));
-  // A restart would fail. The command omits the path that the front reports, because the front may lie.
+  // A restart would fail. The suggested command omits the path that the API process reports, because that
+  // process may be compromised.
   if (keyHost === null && status !== undefined && status.Seal.Path !== seal && !existsSync(seal))
     return [
       fault(
@@ -114,7 +115,10 @@ const service: Check = (checkup) => {
   );
 };
 
-/** While the timer runs `doctor`, its service is not failed, so an earlier failure does not fail it again. */
+/**
+ * Checks the timer of the weekly checks. While the timer is running `doctor`, its service is not in the
+ * failed state, so one failure does not cause the next.
+ */
 const timer: Check = (checkup) => {
   const { file, manager, status } = checkup;
   const { ActiveState } = showUnit(checkup, `${CHECKS}.timer`);
@@ -153,7 +157,7 @@ const clock: Check = ({ query }) => {
   );
 };
 
-/** RFC 1918, RFC 6598 and RFC 4193. */
+/** The private address ranges of RFC 1918, RFC 6598 and RFC 4193. */
 const privateNetworks = new BlockList();
 privateNetworks.addSubnet('10.0.0.0', 8);
 privateNetworks.addSubnet('172.16.0.0', 12);
@@ -176,7 +180,7 @@ const monitoring: Check = ({ settings: { adminListen }, status, set }) => {
   );
 };
 
-/** A running server also knows the disks of its database and its hosts. */
+/** Checks for low disk space. A running server also reports the disks of its database and its hosts. */
 const disks: Check = async ({ settings, kind, status }) => {
   const folders = kind === undefined ? writtenFolders(settings) : [{ id: 'data', folder: settings.data }];
   const gauge = new DiskGauge(() => measureFolders(folders));

@@ -10,7 +10,7 @@ import { type Checkup, type Finding, PASSED, problem, skipped } from './check.ts
 import { showUnit, systemctl } from './operation.ts';
 import { findUnencryptedSwap, readSwapLimit } from './swap-state.ts';
 
-/** `root` is the folder that contains `proc` and `sys`. */
+/** Runs the check. `root` is the folder that contains `proc` and `sys`. */
 export async function checkSwap(checkup: Checkup, root = '/'): Promise<Finding> {
   const devices = findUnencryptedSwap(root);
   if (devices === undefined) return skipped('Only Linux reports its swap devices.');

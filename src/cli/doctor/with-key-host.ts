@@ -1,4 +1,4 @@
-/** The checks that differ on a server that has a key host. */
+/** The checks of `lockholm doctor` that differ on a server whose seal is on a key host. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { assertDefined } from '../../base/ids.ts';
@@ -34,7 +34,7 @@ const sealOfServer: Check = async ({ settings, seals, sealProblem, command, set 
   );
 };
 
-/** The copy of a seal that was moved may have stayed in the server's recovery folder. */
+/** Checks that no copy of the seal was left in the server's recovery folder when the seal was moved. */
 const sealCopyOfServer: Check = ({ settings: { recoveryFolder } }) => {
   const copy = recoveryFolder === null ? undefined : join(recoveryFolder, SEAL_COPY);
   return copy !== undefined && existsSync(copy)

@@ -1,6 +1,9 @@
 /**
- * `lockholm machine add`: fetches the pre-shared key of a machine with a one-time code, and names the machine
- * in the settings. It writes no row, so every approval that the machine needs is still needed afterwards.
+ * `lockholm machine add`: enrolls a host on a server. It exchanges the host's one-time code for the host's
+ * pre-shared key, and adds the host to the configuration file. It does not write to the database, so any
+ * custodian approval that the host needs is still required afterwards.
+ *
+ * The arguments `off-site-backup` and `server` enroll an off-site backup machine instead: see ../off-site/.
  */
 
 import { accessSync, constants, mkdirSync } from 'node:fs';
@@ -45,7 +48,9 @@ export interface MachineCode {
 
 const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
 
-/** Throws Failure, without repeating the text, if it is not a code. */
+/**
+ * Parses an enrollment code. Throws Failure if it is malformed. The error omits the text, which is secret.
+ */
 export function parseCode(text: string): MachineCode {
   const [, name, address, secret = ''] = /^([a-z-]+)@([^/]+)\/([^/]+)$/.exec(text) ?? [];
   const kind = kindNames.find((each) => each === name && machineKinds[each].admission === 'code');
@@ -69,9 +74,11 @@ export function entryFor({ kind, address }: MachineCode, layout: Layout, keyFile
 }
 
 /**
- * Spends the code, and stores the machine's pre-shared key with mode 0600. A repetition succeeds, because the
- * file then has the machine's key already. Root writes as the owner of the file's folder. `replaced` is the
- * entry that the settings have had for this machine. Rejects with Failure.
+ * Redeems the code, and stores the host's pre-shared key with mode 0600. Repeating the call succeeds, because
+ * the file then already has the key. Root writes as the owner of the file's folder.
+ *
+ * @param replaced The host's previous entry in the configuration file, if any.
+ * @throws Failure if the key cannot be stored, or the host is unreachable or refuses the code.
  */
 export async function fetchKey(code: MachineCode, keyFile: string, replaced?: HostEntry): Promise<void> {
   const { link, title } = machineKinds[code.kind];
@@ -103,9 +110,9 @@ export async function fetchKey(code: MachineCode, keyFile: string, replaced?: Ho
 }
 
 /**
- * Returns the keys of the addresses that the server may still use. It keeps to the approved address of its
- * volume host, also after a restart, until custodians approve another. No other kind needs that approval, and
- * a key that is no longer needed should not stay.
+ * Returns the pre-shared keys of earlier addresses that the server may still use. The server keeps using the
+ * approved address of its volume host, even after a restart, until custodians approve another. No other kind
+ * of host needs that approval, so their earlier keys are discarded.
  */
 async function keysToKeep(code: MachineCode, replaced: HostEntry | undefined): Promise<KeyFile['earlier']> {
   if (replaced?.kind !== 'volume-host') return new Map();
@@ -122,7 +129,10 @@ const readKeyText = (keyFile: string): Promise<string> =>
     flag: constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
   });
 
-/** This precedes the use of the code, so that a wrong path neither wastes it nor destroys a seal. */
+/**
+ * Checks that the key can be stored at this path. This runs before the code is redeemed, so that a wrong path
+ * neither wastes the code nor overwrites a seal.
+ */
 async function prepareKeyFile(keyFile: string, kind: KindName): Promise<void> {
   const { link, title } = machineKinds[kind];
   const present = await createKeyFolder(dirname(keyFile))
@@ -199,8 +209,8 @@ export function registerAdd(machine: Command): void {
 }
 
 /**
- * Returns an argument, or for `-` the text on standard input. Every process can read the arguments of
- * another, so a hostile front could use such a code first.
+ * Returns the argument, or the text on standard input if the argument is `-`. Standard input is safer: any
+ * process can read another's arguments, so a compromised API process could redeem the code first.
  */
 export async function readCodes(argument: string): Promise<string> {
   if (argument !== '-') return argument;
@@ -268,7 +278,10 @@ function requireServerFor({ kind }: MachineCode, { as, keyHost }: Settings, conf
     );
 }
 
-/** A replacement inherits the entry of the machine before it, including the path of the key. */
+/**
+ * Returns the list of hosts with `added` in it. A host that replaces another inherits that host's entry,
+ * including the path of the key file.
+ */
 export function withMachine(known: readonly HostEntry[], added: HostEntry, given: Given) {
   const { kind, address } = added;
   const isOnly = machineKinds[kind].perServer === 'one';

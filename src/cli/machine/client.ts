@@ -1,4 +1,4 @@
-/** The calls of the operator's socket of a machine that is not a server. */
+/** Calls the operator socket of a key host, HSM host or volume host. */
 import type { CutOff, KeyHostState } from '../../server/key-host/operator.ts';
 import type { UseQuestion, UseReport } from '../../server/key-host/use-report.ts';
 import type { MachineState } from '../../server/supervisor/machine-socket.ts';

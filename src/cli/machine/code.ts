@@ -1,4 +1,4 @@
-/** `lockholm machine code`: issues a one-time code, with which a server admits this machine. */
+/** `lockholm machine code`: issues a one-time code with which a server enrolls this host. */
 
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
@@ -43,7 +43,7 @@ export function registerCode(machine: Command, settingsFor: (flags: Flags) => Se
   addServerOptions(command).action(async ({ address, json }, self) => {
     const settings = settingsFor(givenFlags(self));
     const kind = requireKindWithCodes(settings);
-    // A machine that was started with flags may listen elsewhere than these settings say.
+    // A host that was started with flags may listen on another address than the configured one.
     const listen = await runningAddress(settings.data).catch((error: unknown) => {
       if (settings.as === 'server') throw error;
       return settings.listen;
@@ -58,14 +58,20 @@ export function registerCode(machine: Command, settingsFor: (flags: Flags) => Se
   });
 }
 
-/** The arguments with which a server that exists admits a machine. */
+/** The arguments of the command that enrolls a host on an existing server. */
 export const ADD_MACHINE = 'machine add -';
 
-/** Returns the line that gives a code to a command. The shell's own `echo` is in no list of processes. */
+/**
+ * Returns a shell command that pipes a code to `lockholm`. `echo` is a shell builtin, so the code does not
+ * appear in the process list.
+ */
 export const commandWithCode = (code: string, words: string): string =>
   `echo ${quoteForShell(code)} | lockholm ${words}`;
 
-/** A machine that was started with flags has no `as`, so its data folder decides. */
+/**
+ * Returns the kind of this host. Throws Failure unless that kind is enrolled with a code. The kind is read
+ * from the data folder, because a host that was started with flags has no setting `as`.
+ */
 function requireKindWithCodes({ as, data }: Settings): KindName {
   const user = findFolderUser(data);
   const kind = kindNames.find((name) => machineKinds[name].link === user && [name, 'server'].includes(as));

@@ -1,4 +1,7 @@
-/** `lockholm machine cut-off`: docs/deployment/key-host.md#revoke-the-servers-access. */
+/**
+ * `lockholm machine cut-off`: revokes all servers' access to this key host by replacing its pre-shared key,
+ * and reports which keys they used. See docs/deployment/key-host.md#revoke-the-servers-access.
+ */
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { messageOf } from '../../base/errors.ts';
@@ -19,7 +22,10 @@ import { callKeyHost } from './client.ts';
 import { LIMIT_OF_KEY_HOST } from './this-machine.ts';
 import { showUses } from './uses.ts';
 
-/** It is `hidden` under its former name, which still works because it is for emergencies. */
+/**
+ * Registers the command. `hidden` is for its former name, which still works because the command is used in
+ * emergencies.
+ */
 export function registerCutOff(
   parent: Command,
   settingsFor: (flags: Flags) => Settings,
@@ -47,7 +53,7 @@ export function registerCutOff(
     const question = { Since: parseSince(since), Key };
     const result = dryRun ? undefined : await cutOff(settings);
     if (result && !json) showCutOff(result);
-    // A record that cannot be read must not make a successful cut-off look like a failure.
+    // An unreadable record of key usage must not make a successful revocation look like a failure.
     const uses = await readUses(settings, question).catch((error: unknown): UseReport => {
       if (result === undefined) throw error;
       return { Keys: [], RecordProblem: `Every key is unknown. ${messageOf(error)}` };
@@ -64,7 +70,10 @@ function parseSince(text: string | undefined): number | undefined {
   return since;
 }
 
-/** A running key host replaces the file itself, because its flags may name another than these settings do. */
+/**
+ * Replaces the pre-shared key. A running key host does that itself, because its flags may name another key
+ * file than these settings do.
+ */
 const cutOff = (settings: Settings): Promise<CutOff> =>
   callKeyHost(settings.data, 'CutOff').catch((error: unknown) => {
     if (error instanceof OperatorFailure || !existsSync(settings.keyHostKey)) throw error;
@@ -80,7 +89,10 @@ const readUses = ({ data }: Settings, question: UseQuestion): Promise<UseReport>
     return reportUses(closing.use(new UseRecord(data, () => undefined)), question);
   });
 
-/** The lock proves that no key host has the old key in memory, and keeps one from starting with it. */
+/**
+ * Replaces the pre-shared key of a stopped key host. The lock on the data folder proves that no key host has
+ * the old key in memory, and prevents one from starting with it.
+ */
 async function cutOffWhileStopped({ data, keyHostKey }: Settings, unanswered: unknown): Promise<CutOff> {
   using _owner = actAsOwner(data);
   const unlock = await lockDataFolder(data, 'lock').catch((cause: unknown) => {

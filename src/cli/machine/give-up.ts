@@ -1,6 +1,6 @@
 /**
- * `lockholm machine mark-lost`. Each kind keeps its own operation, with its own checks and approvals:
- * docs/internals/decisions/machines.md.
+ * `lockholm machine mark-lost`: marks a host as permanently lost, so that it can be replaced. Each kind of
+ * host has its own operation, with its own checks and approvals: docs/internals/decisions/machines.md.
  */
 
 import type { Command } from 'commander';
@@ -49,7 +49,7 @@ const define = (machine: Command) =>
 type Options = OptionsOf<typeof define>;
 type GiveUp = (machine: ListedMachine, options: Options) => Promise<void>;
 
-/** The entry is null for a kind that the operator cannot give up. */
+/** The action for each kind of host, or null if the operator cannot mark that kind as lost. */
 const byOperator: Readonly<Record<KindName, GiveUp | null>> = {
   'key-host': null,
   'hsm-host': giveUpHsmHost,
@@ -69,7 +69,7 @@ async function giveUpAsOperator(name: string, options: Options): Promise<void> {
   const { title, loss } = machineKinds[Kind];
   const giveUp = byOperator[Kind];
   if (giveUp === null) throw new Failure(`The operator cannot mark this ${title} as lost.`, EXIT_USAGE);
-  // The operations find their machine by its name or kind, so they would take the replacement for this one.
+  // The operations find a host by name or kind, so repeating one would mark the replacement as lost.
   if (State === 'given-up' || State === 'replaced')
     return options.json ? printJson(machine) : print(`${MachineId} is ${State.replace('-', ' ')} already.`);
   printNotice(`${MachineId} is the server’s ${title}. ${loss}`);
@@ -89,13 +89,13 @@ async function giveUpHsmHost({ MachineId, Names, Connected }: ListedMachine, opt
   else print(HSM_HOST_GIVEN_UP);
 }
 
-/** The server itself checks that the host does not answer. */
+/** Marks the volume host as lost. The server itself checks that the host is unreachable. */
 async function giveUpVolumeHost(machine: ListedMachine, options: Options): Promise<void> {
   const { data, json, yes } = options;
   const described = await callOperator(data, 'DescribeVolumeHost', {});
   const { GivenUp, Effects, Disks } = described;
   if (!GivenUp) {
-    // The operation would give up the host that has the volumes, which is another one.
+    // The operation would apply to the host that has the volumes, which is a different host.
     if (isOnlyInSettings(machine))
       throw new Failure(
         `${machine.MachineId} has no volumes. If their host is lost: lockholm machine mark-lost volume-host`,

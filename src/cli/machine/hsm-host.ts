@@ -1,3 +1,7 @@
+/**
+ * Runs an HSM host: a separate machine that runs HSMs for a server. With a profile, the host also registers
+ * itself in that tenant's account. See docs/deployment/hosts.md.
+ */
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { parseDocument } from 'yaml';
@@ -30,7 +34,7 @@ type Options = AddOptions & RecoveryOptions;
 
 const KEYS = ['data', 'seal', 'listen', 'devices'];
 
-/** Registers the command of earlier releases, which their units still run. */
+/** Registers `hsm host`, which the systemd units of earlier releases still run. */
 export function registerHsmHost(program: Command, parts: HsmHostParts): void {
   const command = program
     .command('host', { hidden: true })
@@ -51,7 +55,7 @@ export function registerHsmHost(program: Command, parts: HsmHostParts): void {
   });
 }
 
-/** Runs `lockholm serve` on an HSM host, until it stops. `flags.config` is its settings file, if any. */
+/** Runs `lockholm serve` on an HSM host until it stops. `flags.config` is its configuration file, if any. */
 export async function runHsmHost(
   parts: HsmHostParts,
   flags: Flags,
@@ -81,7 +85,7 @@ async function run(
   const target = await chooseBackupTarget(options, folder, replacement?.recoveryKeyFile);
   const served = await start(given, target);
   const { version, address, data, sealBesideData, stopped } = served;
-  // A service stays in its account without HSMs too, or its declared provider would be lost.
+  // A service stays registered even without HSMs, because removing it would lose its declared provider.
   const host = { ...served, hasHadHsms: served.hasHadHsms || isService };
   const use =
     api === undefined

@@ -1,3 +1,7 @@
+/**
+ * Runs a key host: a separate machine that has the seal and performs key operations for a server. See
+ * docs/deployment/key-host.md.
+ */
 import type { Command } from 'commander';
 import type { ServedKeys } from '../../server/key-host/serve.ts';
 import { print } from '../output.ts';

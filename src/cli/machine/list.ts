@@ -1,4 +1,6 @@
-/** `lockholm machine list`. */
+/**
+ * `lockholm machine list`: lists the server's hosts for an operator, or an account's HSM hosts for a tenant.
+ */
 
 import type { Command } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';

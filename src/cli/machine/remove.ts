@@ -1,4 +1,7 @@
-/** `lockholm machine remove`: takes a machine that has no HSMs out of use. Its files stay. */
+/**
+ * `lockholm machine remove`: removes a host that has no HSMs from the configuration file or from a tenant's
+ * account. The files on the host are not deleted.
+ */
 
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -49,7 +52,7 @@ async function removeFromSettings(name: string, { data, config: flag, json }: Op
     throw new Failure(
       `The machine has HSMs (${Hsms}), which their tenants must delete first. If it is permanently lost: lockholm machine mark-lost ${MachineId}`,
     );
-  // The settings know a machine only by its name, which its replacement may have now.
+  // The configuration file identifies a host only by its name, which a replacement may now have.
   const heir = (await readRegister(data)).find(
     (each) =>
       each.Kind === Kind &&

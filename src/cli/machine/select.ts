@@ -1,4 +1,6 @@
-/** Decides whose machines a command is about, and finds the one that the user has named. */
+/**
+ * Determines whether a `machine` command acts for the operator or a tenant, and finds the host that it names.
+ */
 
 import { existsSync } from 'node:fs';
 import type { HsmMachine } from '../../base/aws/shapes/lockholm.ts';
@@ -31,6 +33,7 @@ export async function isTenant({ profile, endpointUrl, data }: TaskOptions, name
   return socket === undefined || !existsSync(socket);
 }
 
+/** Returns the server's list of hosts. Prints a notice if database damage makes the list incomplete. */
 export async function readRegister(data: string): Promise<readonly ListedMachine[]> {
   const { Machines, UnknownKinds } = await callOperator(data, 'ListMachines', {});
   if (UnknownKinds.length > 0)
@@ -43,13 +46,13 @@ export async function readRegister(data: string): Promise<readonly ListedMachine
 type Ability = 'giveUp' | 'remove';
 
 /**
- * Returns the operator's machine that `name` means. If its kind lacks the ability, it rejects with the reason
- * of the declaration.
+ * Returns the operator's host that `name` identifies. Rejects with Failure, and the reason from
+ * `machineKinds`, if that kind of host does not support `ability`.
  */
 export async function selectMachine(data: string, name: string, ability: Ability): Promise<ListedMachine> {
   const kind = kindNames.find((each) => each === name);
   if (kind !== undefined) requireAbility(kind, ability);
-  // Without its key host the server cannot read the register, and that host is the one to attend to.
+  // The server cannot list its hosts while its key host is down, so the key host must be fixed first.
   const outage = await findKeyHostOutage(data);
   if (outage !== undefined) {
     printNotice(`The server cannot list its machines, because ${outage}.`);
@@ -66,13 +69,15 @@ function requireAbility(kind: KindName, ability: Ability): void {
   if (declared !== 'yes') throw refusal(declared);
 }
 
-/** Whether the register has no id for it, so that it has never had an HSM or a volume. */
+/**
+ * Whether the host is only configured and has no ID, which means that it has never had an HSM or a volume.
+ */
 export const isOnlyInSettings = ({ Kind, MachineId, Names }: ListedMachine): boolean =>
   Kind !== 'key-host' && Names.includes(MachineId);
 
 /**
- * A replacement may have the name of the machine that it replaces. So a name means the machine that does not
- * answer, or else the one in use, or else one that has ended.
+ * Returns the host that `name` identifies. A replacement may have the same name as the host that it replaces.
+ * A disconnected host is therefore preferred, then a connected one, and then one that is no longer in use.
  */
 function choose(all: readonly ListedMachine[], name: string): ListedMachine {
   const named = all.filter(({ Kind, MachineId, Names }) => [Kind, MachineId, ...Names].includes(name));
@@ -89,7 +94,8 @@ function choose(all: readonly ListedMachine[], name: string): ListedMachine {
         ? `The server has no machine ${name}. To list them: lockholm machine list`
         : `That machine belongs to account ${named[0].Owner}. Its owner runs this command with --profile.`,
     );
-  // One operation gives up all lost hosts of a kind and name.
+  // Several matches are fine if they have the same kind and name, because one operation marks them all as
+  // lost.
   if (best.some(({ Kind, Names }) => Kind !== machine.Kind || Names.at(-1) !== machine.Names.at(-1)))
     throw new Failure(
       `That fits several machines. Give one of these ids: ${best.map(({ MachineId }) => MachineId).join(', ')}`,

@@ -1,4 +1,4 @@
-/** Reads and changes the setting `machines` in a settings file. */
+/** Reads and changes the setting `machines` in a configuration file. */
 
 import { dirname, resolve } from 'node:path';
 import { type MachineEntry, machinesIn } from '../../server/settings/machine-entries.ts';
@@ -8,8 +8,8 @@ import type { DeclarationsFile } from '../custody/declarations-file.ts';
 import { asUsageError } from '../settings-file.ts';
 
 /**
- * Loads a settings file without the environment, whose values must not be written into it. `machines`
- * replaces the file's entries. Throws Failure if the result is not valid.
+ * Loads a configuration file, ignoring environment variables so that their values are not written back to it.
+ * `machines` replaces the file's entries. Throws Failure if the result is not valid.
  */
 export function loadSettingsFile(file: string, machines?: readonly MachineEntry[]): Settings {
   const flags = { config: resolve(file), machines: machines && JSON.stringify(machines) };

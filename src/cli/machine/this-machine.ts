@@ -1,4 +1,7 @@
-/** Tells a machine from its server, since both keep their settings in the same place. */
+/**
+ * Helpers that determine whether this machine is a server or one of its hosts. Both keep their configuration
+ * file in the same place.
+ */
 import { lookup } from 'node:dns/promises';
 import { existsSync, readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -7,11 +10,11 @@ import { isLoopback } from '../../base/net/loopback.ts';
 import { type KindName, kindNames } from '../../server/platform/machines/names.ts';
 import { impliedRole } from '../../server/settings/machines.ts';
 
-/** Every message that promises something about a key host ends with this. */
+/** The caveat that ends every message about the protection that a key host provides. */
 export const LIMIT_OF_KEY_HOST =
   'A key host protects keys, not data: an attacker with root on the server can read data until you revoke the server’s access, and keeps what was read.';
 
-/** Returns the kind of machine that a settings file is for. A server's or a missing one has none. */
+/** Returns the kind of host that a configuration file is for, or undefined for a server or a missing file. */
 export function kindOfFile(file: string | undefined): KindName | undefined {
   if (file === undefined || !existsSync(file)) return undefined;
   const document = parseDocument(readFileSync(file, 'utf8'));

@@ -1,4 +1,4 @@
-/** Prints a key host's record of uses. */
+/** Prints a key host's record of which keys were used, for `lockholm machine cut-off`. */
 import {
   type KeyUses,
   MAX_LINES,
@@ -10,7 +10,8 @@ import { print, printTable } from '../output.ts';
 const MAX_ROWS = 40;
 
 export function showUses({ Keys, RecordProblem }: UseReport, { Since, Key }: UseQuestion): void {
-  // The oldest keys come first, so an intruder's own keys cannot push a signing key out of the table.
+  // Signing keys come first, oldest first, so keys that an attacker created cannot push them out of the
+  // table.
   const shown = Keys.toSorted((a, b) => Number(signs(b)) - Number(signs(a))).slice(0, MAX_ROWS);
   const period = Since === undefined ? '' : ` since ${new Date(Since).toISOString()}`;
   print(`Uses of keys${period}, by this key host’s own record:`);

@@ -1,3 +1,6 @@
+/**
+ * Runs a volume host: a separate machine that stores a server's EBS volumes. See docs/deployment/hosts.md.
+ */
 import type { Command } from 'commander';
 import type { ServedVolumes } from '../../server/supervisor/serve-volumes.ts';
 import { Failure } from '../failure.ts';

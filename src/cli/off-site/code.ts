@@ -11,12 +11,14 @@ import { Failure } from '../failure.ts';
 /** The value of `init --as`, and the argument of `machine add` on the server. */
 export const OFF_SITE_BACKUP = 'off-site-backup';
 
-/** The machine that has printed a code. */
+/** The machine that issued a code. */
 export type CodeIssuer = typeof OFF_SITE_BACKUP | 'server';
 
 export const SSH_KEY_TYPE = 'ssh-ed25519';
 
-/** The encoding of an Ed25519 public key up to its point: RFC 8709, section 4. */
+/**
+ * The bytes that precede the 32-byte key in the SSH encoding of an Ed25519 public key: RFC 8709, section 4.
+ */
 const KEY_HEADER = Buffer.from(`\0\0\0\x0b${SSH_KEY_TYPE}\0\0\0\x20`, 'latin1');
 
 /**

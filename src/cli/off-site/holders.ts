@@ -1,4 +1,7 @@
-/** Declares who can read an off-site backup, for the custody report: docs/operations/off-site-backups.md. */
+/**
+ * Declares who can read an off-site backup, so that the custody report counts them: the administrators of the
+ * backup machine, and its hosting provider. See docs/operations/off-site-backups.md.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
@@ -43,7 +46,10 @@ const lawQuestion = (key: string): Question => ({
   applies: (answers) => companiesIn(answers[key]).length > 0,
 });
 
-/** None has a default, because a wrong guess would make the custody report understate access. */
+/**
+ * The questions about who can read the backup machine. None has a default, because a wrong guess would make
+ * the custody report understate access.
+ */
 export const holderQuestions: readonly Question[] = [
   {
     key: 'holder',
@@ -121,7 +127,11 @@ export async function declareHolders(config: string, settings: Settings, answers
     );
 }
 
-/** A reload can fail for other settings and still apply the facts, or succeed with another file. */
+/**
+ * Reloads the server's settings, and rejects with Failure unless the whole change is then in effect. The
+ * result of the reload does not show that: a reload can fail for other settings and still apply the facts, or
+ * succeed with another file.
+ */
 async function requireInForce(data: string, { instead, facts }: Replacement): Promise<void> {
   const problem = await callOperator(data, 'ReloadSettings', {}).then(
     () => 'It reads another configuration file, or LOCKHOLM_FACTS overrides this one.',

@@ -32,7 +32,7 @@ import {
 
 const HOME = `/var/lib/${PULL}`;
 const UNITS = '/etc/systemd/system';
-/** The units in packaging/ are written for a package in this folder. */
+/** The installation folder that the units in packaging/ assume. */
 const USUAL_PACKAGE = '/opt/lockholm';
 
 /** A path that needs no quoting in a unit or an environment file. */
@@ -137,7 +137,10 @@ function addUser(): void {
   runTool('useradd', ...options, '--home-dir', HOME, PULL);
 }
 
-/** The user handles the server's data and could plant links, so root opens no file in its home folder. */
+/**
+ * Runs a program as the pull service's user. That user handles untrusted data from the server and could plant
+ * links, so root opens no file in its home folder.
+ */
 const asUser = (...command: readonly string[]): string => runTool('runuser', '-u', PULL, '--', ...command);
 
 function createKey(keyFile: string): void {
@@ -167,7 +170,10 @@ function unitSteps(): readonly Step[] {
   });
 }
 
-/** The script of version 0.5.0 would ignore the pinned host key. */
+/**
+ * Throws Failure if an existing unit runs another script than this package's. The script of version 0.5.0
+ * would ignore the pinned host key.
+ */
 function requireOwnScript(unit: string, script: string): void {
   if (existsSync(unit) && !readFileSync(unit, 'utf8').includes(script))
     throw new Failure(`${unit} does not run ${script}. Move that unit away, and repeat this command.`);

@@ -10,7 +10,10 @@ export const PULL = 'lockholm-pull';
 /** The environment file of the service. Version 0.5.0 had the operator write it. */
 export const PULL_CONFIG = '/etc/lockholm-pull.conf';
 
-/** The variables that `init` has chosen. An earlier setup keeps pulling until `machine add` applies them. */
+/**
+ * The variables that `init` has chosen. An earlier setup keeps pulling until `machine add server` applies
+ * them.
+ */
 export const PENDING_CONFIG = `${PULL_CONFIG}.pending`;
 
 export const SHOW_LOG = `journalctl --unit ${PULL}`;

@@ -1,3 +1,4 @@
+/** `lockholm seal add`: adds an unseal method (a slot) to the seal. */
 import { Argument, type Command } from 'commander';
 import type { NewSlot } from '../../keys/seal/state.ts';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
@@ -43,7 +44,7 @@ export function registerAdd(seal: Command): void {
   });
 }
 
-/** The argument is not quoted in the error, because it may be a private key. */
+/** Parses NAME=RECIPIENT. The error omits the argument, because it may be a private key. */
 function parseHolder(argument: string) {
   const [, Name, Recipient] = /^([^=]+)=(age1[a-z0-9]+)$/.exec(argument) ?? [];
   if (Name === undefined || Recipient === undefined)

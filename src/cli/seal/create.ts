@@ -1,3 +1,4 @@
+/** `lockholm seal create`: creates the seal that the nodes of a new PostgreSQL database will share. */
 import type { Command } from 'commander';
 import { print } from '../output.ts';
 import { type Flags, givenFlags } from '../program.ts';

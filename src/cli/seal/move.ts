@@ -1,9 +1,10 @@
 /**
- * `lockholm seal move`: makes a stopped server use a key host that has a copy of its seal, and erases the
- * seal here (docs/deployment/key-host.md#move-an-existing-server).
+ * `lockholm seal move`: switches a stopped server to a key host that has a copy of its seal, and erases the
+ * local seal. See docs/deployment/key-host.md#move-an-existing-server.
  *
- * The settings change last. Otherwise an interruption would leave a seal that no setting names, and so no
- * check finds. A repetition finds no seal, and only changes the settings.
+ * The configuration file changes last. Otherwise an interruption would leave a seal that no setting names,
+ * and that no check would find. If the command is repeated after the seal was erased, it only updates the
+ * file.
  */
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -127,11 +128,14 @@ async function requireSameSeal(before: Settings, after: Settings, findShares: Fi
   if (others.length > 0) throw refusal(`First move these seals off this machine: ${others.join(', ')}.`);
 }
 
-/** A symbolic link to a folder gives one file two paths. */
+/** Whether two paths name the same file, after resolving symbolic links. */
 const isSameFile = (path: string, existing: string): boolean =>
   existsSync(path) && realpathSync(path) === realpathSync(existing);
 
-/** The backup key is derived from the root key, so only an open copy of the same seal has it. */
+/**
+ * Returns values that identify a seal. The backup key is derived from the root key, so only an unsealed copy
+ * of the same seal has it.
+ */
 const identityOf = ({ BackupKey, Slots }: SealReply) => [BackupKey?.key, Slots.map(({ Id }) => Id)];
 
 /** Gives the pre-shared key to the service, and rejects unless the remaining steps can succeed. */

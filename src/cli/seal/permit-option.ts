@@ -1,4 +1,7 @@
-/** `--permit`: the first of the two steps that change a seal on a key host (keys/seal/permit.ts). */
+/**
+ * The option `--permit`. Changing a seal on a key host takes two steps: the operator permits the change on
+ * the key host with this option, and then requests it on the server. See keys/seal/permit.ts.
+ */
 
 import { PERMIT_MS } from '../../keys/seal/permit.ts';
 import type { SealChange } from '../../keys/seal/state.ts';

@@ -1,4 +1,7 @@
-/** The command's part of a change of the seal, which keys/seal/permit.ts explains. */
+/**
+ * Writes the permit for a change of the seal: a file beside the seal that authorizes exactly that change.
+ * keys/seal/permit.ts explains why it is required.
+ */
 
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -17,8 +20,8 @@ export function sealChangeOf(operation: string, input: unknown): SealChange | un
 }
 
 /**
- * Permits the change until the result is disposed. The front reports the path `seal`, so root acts as the
- * owner of that file. Throws Failure.
+ * Permits the change until the result is disposed. The path `seal` comes from the API process, which may be
+ * compromised, so root acts as the owner of that file. Throws Failure.
  */
 export function permitChange(seal: string, change: SealChange): Disposable {
   try {

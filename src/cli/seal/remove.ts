@@ -1,3 +1,4 @@
+/** `lockholm seal remove`: removes an unseal method (a slot) from the seal. */
 import type { Command } from 'commander';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';

@@ -1,3 +1,7 @@
+/**
+ * `lockholm seal rotate`: replaces the root key and the server's internal keys, and waits for the rotation to
+ * finish. With `--stolen`, it also records a compromise, and prints the steps that secure each account.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { SealState } from '../../keys/seal/state.ts';
@@ -13,7 +17,10 @@ import { waitForRenewal } from './renewal.ts';
 import { showChanged } from './show.ts';
 
 const POLL_MS = 200;
-/** The server has no socket while it rotates, so this command cannot distinguish that from a crash. */
+/**
+ * How long to wait for a rotation. The server has no socket while it rotates, so this command cannot
+ * distinguish a rotation from a crash.
+ */
 const WAIT_MS = 15 * 60_000;
 
 const STOLEN_WARNING =

@@ -1,3 +1,4 @@
+/** `lockholm seal share`: prints one share holder's encrypted Shamir share of a quorum slot. */
 import type { Command } from 'commander';
 import { Failure } from '../failure.ts';
 import { print, printJson } from '../output.ts';

@@ -1,3 +1,6 @@
+/**
+ * `lockholm seal show`: prints the state of the seal, its unseal methods (slots), and recommended actions.
+ */
 import type { Command } from 'commander';
 import { type SealState, type SlotState, slotInWords, waitingFor } from '../../keys/seal/state.ts';
 import { EXIT_FAILURE } from '../failure.ts';
@@ -33,6 +36,7 @@ function showSeal(state: SealState, ...more: readonly string[]): void {
 export const slotText = (slot: SlotState): string =>
   `${slot.Id}: ${slotInWords(slot)}${slot.OffDisk ? '; declared off the disk' : ''}`;
 
+/** Returns the actions that the operator should take for this seal, one line for each. */
 export function sealAdvice({ Slots, RemovedSlots, Retired, Generation, Next }: SealState): readonly string[] {
   const [only] = Slots.length === 1 ? Slots : [];
   return [
@@ -64,6 +68,6 @@ const nextSteps = ({ Path, Generation, Slots }: NonNullable<SealState['Next']>, 
     : 'then restart the nodes with it, one at a time',
 ];
 
-/** Shows the result of a change. On a node, that is only a new file. */
+/** Shows the result of a change. On a cluster node, the result is a new seal file that is not yet in use. */
 export const showChanged = (state: SealState): void =>
   showSeal(state, ...(state.Next ? [] : ['replace your copy of the seal now, because no backup has it']));

@@ -4,13 +4,19 @@ import type { OpenJob } from '../../migrate/objects/connection.ts';
 
 export type ObjectSelection = Pick<RetrievalOptions, 'bucket' | 'path'>;
 
-/** Restores and serves the selection. `closing` removes the copy. */
+/**
+ * Restores the selected objects into a temporary copy of the server, and serves that copy on a socket.
+ * Disposing of `closing` removes the copy.
+ */
 export type OpenRetrieval = (
   options: RetrievalOptions,
   closing: AsyncDisposableStack,
 ) => Promise<RetrievalCopy>;
 
-/** The copier's job, from the restored copy to the live server. Its `prefix` is the selection's path. */
+/**
+ * A job for the object copier of `lockholm migrate`, from the temporary copy to the live server. Its `prefix`
+ * is the selected path.
+ */
 export interface RetrievalJob extends OpenJob {
   readonly overwrites: boolean;
 }

@@ -1,4 +1,7 @@
-/** Writes the planned versions with migrate's copier. One that cannot return does not stop the others. */
+/**
+ * Copies the object versions that plan.ts selects from the restored backup to the live server, using the
+ * copier of `lockholm migrate`. A version that cannot be restored is reported, and does not stop the others.
+ */
 import { HISTORY_PARAMETER, statedHeaders } from '../../../base/aws/migration.ts';
 import type { Headers } from '../../migrate/objects/connection.ts';
 import { BucketCopy, isOvertaken } from '../../migrate/objects/copy.ts';
@@ -11,10 +14,13 @@ import type { RetrievalJob } from './contract.ts';
 import { needsVersioning, originOf, planKey, planRetrieval, type RetrievalPlan, readsAlike } from './plan.ts';
 import { reportSkipped } from './problems.ts';
 
-/** A delete marker was under no key. */
+/** The key history of a delete marker, which is empty because no KMS key has ever encrypted it. */
 const NO_HISTORY = { [statedHeaders.history]: Buffer.from('{"earlier":[]}').toString('base64') };
 
-/** `token` is the result of RetrieveObjects. Reports and rejects as `copyBucket` does. */
+/**
+ * Copies all selected objects. `token` is the result of RetrieveObjects. Reports problems and rejects in the
+ * same way as `copyBucket`.
+ */
 export async function copySelection(job: RetrievalJob, token: string): Promise<void> {
   const copy = await BucketCopy.open(job).catch((error: unknown) => reportError(job, error));
   if (copy === undefined) return;
@@ -58,7 +64,10 @@ export async function copySelection(job: RetrievalJob, token: string): Promise<v
   });
 }
 
-/** Writes a version on `top`, and returns the copy as a listing would show it. */
+/**
+ * Writes a version above `top`, the newest version on the live server. Returns the new version as a listing
+ * would show it.
+ */
 type Write = (
   plan: RetrievalPlan,
   version: ListedVersion,
@@ -73,7 +82,7 @@ async function copyKey(job: RetrievalJob, plan: RetrievalPlan, write: Write): Pr
     try {
       top = await write(plan, version, top);
     } catch (error) {
-      // After an outage the next run continues here, which keeps the versions in order.
+      // Stop at a conflict or an outage. The next attempt continues here, which keeps the versions in order.
       if (isOvertaken(error) || isTransient(error)) throw error;
       reportError(job, error, key);
     }

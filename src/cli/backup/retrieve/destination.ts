@@ -1,4 +1,6 @@
-/** Checks the bucket that the objects go to, and creates it if it is missing. */
+/**
+ * Checks the bucket into which `lockholm backup retrieve` restores objects, and creates it if it is missing.
+ */
 import { rm } from 'node:fs/promises';
 import type { BucketLocationConstraint, S3 } from '@aws-sdk/client-s3';
 import { DAY_MS } from '../../../base/clock.ts';
@@ -18,10 +20,13 @@ export interface Destination {
   readonly ExpectedBucketOwner: string;
 }
 
-/** A rule that would remove a version this soon is refused, because a retrieval may take as long. */
+/**
+ * A lifecycle rule that would expire a restored version within this many days is refused, because a retrieval
+ * may take that long.
+ */
 const SOON_DAYS = 7;
 
-/** No command loads a service at its start. */
+/** Loads the S3 service on demand, so that commands start without loading any service. */
 const loadS3 = () => import('../../../server/services/s3/index.ts');
 
 /** Returns the bucket's lifecycle rules, or undefined if it is missing. Rejects if it cannot be used. */
@@ -49,8 +54,8 @@ export async function readRules(
 }
 
 /**
- * Returns when the rules will first expire a version that comes back, which keeps its old date. Rejects if
- * that is soon.
+ * Returns the earliest time at which the lifecycle rules will expire a restored version. Restored versions
+ * keep their original dates. Rejects with Failure if that time is within `SOON_DAYS`.
  */
 export async function checkExpiry(
   job: RetrievalJob,
@@ -90,7 +95,7 @@ async function findExpiry(
   const { applies, expiryOf, midnightAfter } = await loadS3();
   if (version === pending.at(-1)) return expiryOf(rules, object, version.date);
   let first: Expiry | undefined;
-  // A noncurrent version counts its days from the write of the next.
+  // The days of a noncurrent version count from the write of the next version, which happens now.
   for (const rule of rules) {
     if (rule.noncurrent === undefined) continue;
     const { days = 0, newer = 0 } = rule.noncurrent;
@@ -101,8 +106,10 @@ async function findExpiry(
 }
 
 /**
- * Creates the bucket with the Object Lock of the old one. Its other settings need further calls, so the file
- * `unfinished` exists until it has them, and the run after a kill or a refusal knows that it must set them.
+ * Creates the bucket, with Object Lock if the old bucket had it.
+ *
+ * The other settings need further calls (`finishBucket`). The marker file `unfinished` exists until those
+ * have succeeded, so that the next run applies the settings if this run is killed or denied.
  */
 export async function createBucket(
   s3: S3,
@@ -119,13 +126,16 @@ export async function createBucket(
       ...(lock && { ObjectLockEnabledForBucket: true }),
     });
   } catch (error) {
-    // If an administrator then creates the bucket, it is not for this command to change.
+    // An administrator may now create the bucket, and a later run must not change that bucket's settings.
     if (error instanceof Error && error.name === 'AccessDenied') await rm(unfinished);
     throw error;
   }
 }
 
-/** Gives a created bucket the default key and versioning of the old one, unless it has got its own since. */
+/**
+ * Applies the old bucket's default KMS key and versioning to a new bucket, unless they are already
+ * configured.
+ */
 export async function finishBucket(s3: S3, target: Destination, old: BucketRow): Promise<void> {
   const { versioning, encryption } = old;
   try {

@@ -1,10 +1,12 @@
 /**
- * Decides which versions of a key come back.
+ * Decides which versions of an object `lockholm backup retrieve` restores. `there` lists the versions in the
+ * backup, and `here` those on the live server, both newest first.
  *
- * A migration must not bring back what was deleted here, and so keeps copy marks. A retrieval is meant to,
- * and needs only the two listings. Each copy carries the name of the version that it comes from, so a version
- * is here if the original or any copy of it is. Each write names the newest version that it expects here. A
- * stale plan therefore costs a refused request, and never a duplicate.
+ * A migration must not restore what was deleted on the live server, so it records what it has copied. A
+ * retrieval is meant to restore deleted versions, so it needs only the two listings. Each copy carries the
+ * name of its original version, and a version counts as present if the original or any copy of it exists.
+ * Each write names the version that it expects to be the newest. A stale plan therefore causes a refused
+ * request, and never a duplicate.
  */
 import { type KeyPair, listPair, listPairs } from '../../migrate/objects/listing.ts';
 import { type ListedVersion, NULL_VERSION, nameOf } from '../../migrate/objects/page.ts';
@@ -23,10 +25,11 @@ export const originOf = (version: ListedVersion): string => version.sourceName ?
 const isMarker = (version: ListedVersion | undefined): boolean =>
   version !== undefined && version.size === undefined;
 
-/** Whether clients read the same, whichever of the two is the newest version. */
+/** Whether clients would read the same result with either version as the newest. */
 export const readsAlike = (a: ListedVersion, b: ListedVersion | undefined): boolean =>
   b !== undefined && (originOf(a) === originOf(b) || (isMarker(a) && isMarker(b)));
 
+/** Plans the retrieval of one object. `overwrites` is the flag `--overwrite`. */
 export function planKey(pair: KeyPair, overwrites: boolean): RetrievalPlan {
   const { there, here } = pair;
   const [newest] = there;
@@ -35,12 +38,12 @@ export function planKey(pair: KeyPair, overwrites: boolean): RetrievalPlan {
   const isMissing = (version: ListedVersion) => !present.has(originOf(version));
   if (newest === undefined || (readsAlike(newest, top) && !there.some(isMissing)))
     return { ...pair, pending: [] };
-  // Versions can only be added on top, so the newest is written last even if it is here already.
+  // Versions can only be added on top, so the newest is written last even if it is already present.
   const toWrite = (versions: readonly ListedVersion[]) =>
     versions.filter((version) => version === newest || isMissing(version)).reverse();
   if (top === undefined || isMarker(top) || overwrites) return { ...pair, pending: toWrite(there) };
-  // If the key was missing or deleted but for copies of these versions, an earlier run was interrupted, or
-  // left some out.
+  // Look below the versions that earlier runs restored. If the object was missing or deleted there, an
+  // earlier run was interrupted or skipped some versions, and this run continues it.
   const names = new Set(there.map(originOf));
   const own = here.find(({ sourceName }) => sourceName === undefined || !names.has(sourceName));
   if (own !== undefined && !isMarker(own)) return { ...pair, pending: [], skipped: 'exists' };
@@ -50,8 +53,9 @@ export function planKey(pair: KeyPair, overwrites: boolean): RetrievalPlan {
 }
 
 /**
- * Whether the plan would lose something unless versioning is enabled. Each write then replaces the version
- * `null`, which only --overwrite allows, and only if that version is current and gets content in its place.
+ * Whether the plan would lose data unless the destination has versioning enabled. Without versioning, each
+ * write replaces the version `null`. That is allowed only with `--overwrite`, and only if that version is
+ * current and is replaced by content, not by a delete marker.
  */
 export function needsVersioning({ here, pending }: RetrievalPlan, overwrites: boolean): boolean {
   const replaced = here.find((version) => version.id === NULL_VERSION && !isMarker(version));

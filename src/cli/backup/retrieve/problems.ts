@@ -1,4 +1,4 @@
-/** Words the reasons for which versions do not come back. */
+/** The messages with which `lockholm backup retrieve` explains why some versions were not restored. */
 import type { CopyJob, Problem } from '../../migrate/contract.ts';
 
 const AGAIN = 'Then run the command again.';
@@ -20,7 +20,7 @@ const advice = {
 
 type Cause = keyof typeof advice;
 
-/** The causes of migrate's copier that mean one of these. */
+/** Maps the causes that the copier of `lockholm migrate` reports to the causes above. */
 const causes: Readonly<Record<string, Cause>> = {
   'refused-here': 'refused',
   corrupt: 'damaged',
@@ -42,7 +42,7 @@ const problemOf = (cause: Cause, subject: string): Problem => ({
   isIncomplete: cause !== 'exists',
 });
 
-/** Replaces advice that speaks of a migration. */
+/** Replaces the copier's advice, which is written for a migration, with advice for a retrieval. */
 export function inOwnWords(problem: Problem): Problem {
   const cause = causes[problem.cause];
   return cause === undefined ? problem : problemOf(cause, problem.subject);

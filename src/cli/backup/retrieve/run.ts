@@ -1,6 +1,9 @@
 /**
- * The steps of a retrieval (docs/internals/decisions/retrieval.md). Whatever can be refused comes before the
- * call of RetrieveObjects, because that spends the custodians' approval.
+ * Runs `lockholm backup retrieve`: restores the selected objects into a temporary copy of the server, and
+ * copies them from there to the live server. See docs/internals/decisions/retrieval.md.
+ *
+ * Every check that can refuse the retrieval precedes the call of RetrieveObjects, because that call uses up
+ * the custodians' approval.
  */
 
 import { existsSync } from 'node:fs';
@@ -109,7 +112,10 @@ export async function retrieve(
   else printLines(resultLines(retrieved, input, problems));
 }
 
-/** The server checks the approval. This only keeps a long restore from ending in a refusal. */
+/**
+ * Returns the signed request from `--approval`, or undefined if the server needs none. The server verifies
+ * the approval later. This early check only prevents a long restore from ending in a refusal.
+ */
 async function readApproval(
   input: RetrievalInput,
   { data, approval }: RetrieveOptions,
@@ -172,7 +178,7 @@ async function copyFromBackup(run: Run, open: OpenRetrieval, findShares: FindSha
     const policy = { method: 'GET', query: { policy: '' } } as const;
     const Policy = CreatedBucket && old.policy ? String(await connected.origin.fetch(policy)) : undefined;
     if (CreatedBucket) await finishBucket(s3, target, old);
-    // The notice comes at once, because a later run would find the bucket, and not show it.
+    // Print the policy now, because a later run would find that the bucket exists, and would not print it.
     if (Policy !== undefined) printNotice(policyNotice(input, Policy, options));
     await rm(unfinished, { force: true });
     recordChange(
@@ -191,7 +197,7 @@ function jobOf(
   socketPath: string,
   onCopied: CopyJob['onCopied'],
 ): CopyJob {
-  // The copy checks no signature.
+  // The temporary copy does not check request signatures.
   const credentials = async () => ({ accessKeyId: 'unused', secretAccessKey: 'unused' });
   return {
     from: { url: new URL('http://localhost'), socketPath, region, ca: undefined, credentials },
@@ -210,7 +216,10 @@ function jobOf(
   };
 }
 
-/** A policy names its bucket, so another one cannot take it unchanged. */
+/**
+ * Returns a notice with the old bucket's policy. A policy contains its bucket's name, so the command that
+ * applies it is included only if the destination has the same name.
+ */
 function policyNotice(
   { Bucket, ToBucket }: RetrievalInput,
   policy: string,

@@ -1,4 +1,7 @@
-/** Adds a tenant's HSM host to its account. Each start repeats that, so that a new address or key follows. */
+/**
+ * Registers a tenant's HSM host in the tenant's account. The host registers again at every start, so that the
+ * server gets its current address and pre-shared key.
+ */
 
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
@@ -21,7 +24,7 @@ import { printNotice } from '../../output.ts';
 import { ignoreError } from '../../task.ts';
 import type { AddOptions } from './options.ts';
 
-/** The steps of `--restore` around the addition of the machine. */
+/** The steps of `--restore`: `giveUp` runs before the host is registered, and `restore` afterwards. */
 export interface Replacement {
   giveUp(): Promise<void>;
   restore(address: string): Promise<string>;
@@ -39,7 +42,9 @@ const CONNECT_MS = 45_000;
 const POLL_MS = 500;
 const RETRY_MS = 5_000;
 
-/** Returns the client of the profile. Rejects with Failure if the machine's key would be sent in clear. */
+/**
+ * Returns the API client for the profile. Rejects with Failure if the host's key would be sent in plaintext.
+ */
 export async function openAccount(options: AddOptions): Promise<ApiClient> {
   const api = await ApiClient.open(options);
   const { protocol, hostname, origin } = api.endpoint;
@@ -55,9 +60,11 @@ export const defaultListen = async ({ endpoint }: ApiClient): Promise<string> =>
   addressText({ host: await addressTowards(endpoint.hostname), port: DEFAULT_PORT });
 
 /**
- * Adds a host that has just started, and returns what to print. One that is in use keeps running if that
- * fails, because the server may be down, or the profile's key replaced. Any other is stopped, and this
- * rejects. For a host that was given up the exit code is 2, at which its service is not restarted.
+ * Registers a host that has just started, and returns the text to print.
+ *
+ * If registration fails, a host that is in use keeps running, because the server may be down or the profile's
+ * access key may have been replaced. Any other host is stopped, and this function rejects. A host that was
+ * marked as lost exits with code 2, so that its service is not restarted.
  */
 export async function addAtStart(
   api: ApiClient,
@@ -81,13 +88,13 @@ export async function addAtStart(
 const unconfirmed = (error: unknown): string =>
   `The server did not confirm this machine, which waits for it: ${messageOf(error)}`;
 
-/** A call that got no response has the network's error as its cause. */
+/** Whether the server is unavailable. A call that got no response has the network error as its cause. */
 const isOutage = (error: unknown): boolean =>
   error instanceof ApiFailure ? error.status >= 500 : error instanceof Failure && error.cause !== undefined;
 
 /**
- * Retries until the server answers, because it cannot find a machine whose address or key has changed. Never
- * rejects.
+ * Retries the registration until the server responds, because the server cannot connect to a host whose
+ * address or key has changed. Never rejects.
  */
 async function addLater(api: ApiClient, host: RunningHost, options: AddOptions): Promise<void> {
   while (!(await Promise.race([host.stopped, delay(RETRY_MS, undefined, { ref: false })]))) {
@@ -136,8 +143,8 @@ export async function registerMachine(
       ...(zones !== undefined && { Zones: zones.split(',') }),
     });
   if (replacement !== undefined) {
-    // The lost machine has these zones. Any other refusal, such as of the address, must come before giving it
-    // up.
+    // A conflict is expected, because the lost host still has these zones. Any other error, such as a refused
+    // address, must surface before that host is marked as lost.
     await add().catch(ignoreError('ConflictException'));
     await replacement.giveUp();
   }
@@ -146,7 +153,7 @@ export async function registerMachine(
   return { MachineId, Address, Port };
 }
 
-/** Whether the account's description is that of the machine with this id in its data folder. */
+/** Whether a host in the account's list is the one whose data folder has this `hostId`. */
 export function isSameMachine({ MachineId, AddedBy }: model.HsmMachine, hostId: string | undefined): boolean {
   const account = assertDefined(parseAccountId(AddedBy.split(':')[4] ?? ''), 'account');
   return hostId !== undefined && MachineId === tenantMachineId(account, hostId);

@@ -1,4 +1,4 @@
-/** Chooses where an HSM host sends the images of its clusters. The data folder remembers the choice. */
+/** Chooses where an HSM host sends the backups of its clusters. The choice is stored in the data folder. */
 
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -18,9 +18,14 @@ import type { AddOptions, RecoveryOptions } from './options.ts';
 export type BackupOptions = RecoveryOptions & Pick<AddOptions, 'profile'>;
 
 /**
- * A tenant's new machine gets a recovery key unasked. One that already has HSMs does not: its owner has put
- * the secrets away, and a key that stays on this disk would make the keys look backed up. `newKeyFile` is
- * the file of that key, which for a restore is the one that opens the backups.
+ * Returns the backup target for these options, and creates a recovery key if one is needed.
+ *
+ * A tenant's new host gets a recovery key by default. A host that already has HSMs does not: its owner has
+ * already stored the secrets elsewhere, and a key that stayed only on this disk would make the HSMs look
+ * backed up.
+ *
+ * @param newKeyFile The file of the default recovery key. For a restore, it is the key that decrypts the
+ * backups.
  */
 export async function chooseBackupTarget(
   { profile, recoveryKey, backupFolder, backupToServer }: BackupOptions,
@@ -36,8 +41,8 @@ export async function chooseBackupTarget(
   }
   const isNew = profile !== undefined && !hasHadHsms && stored.kind === 'none';
   const file = recoveryKey ?? (isNew ? newKeyFile : undefined);
-  // The owner is told to move the file away. A new key in its place would be one of which the owner has no
-  // copy.
+  // A missing file is normal, because the owner is asked to move it away. The owner would have no copy of a
+  // new key that was created in its place.
   if (file === undefined || (!existsSync(file) && stored.kind === 'recovery-key')) return stored;
   if (existsSync(file)) return { kind: 'recovery-key', recipient: (await readRecoveryKey(file)).recipient };
   const { recipient } = await createRecoveryKey(file);

@@ -32,7 +32,7 @@ import type { AddOptions, RecoveryOptions } from './options.ts';
 
 export type MachineRestoreOptions = AddOptions & RecoveryOptions & Required<Pick<RecoveryOptions, 'restore'>>;
 
-/** The server notices within this time that a machine has lost its power. */
+/** The server detects within this time that a host has lost power. */
 const SILENCE_MS = 30_000;
 const POLL_MS = 500;
 
@@ -82,8 +82,8 @@ export async function planMachineRestore(
 }
 
 /**
- * Requests are in the memory of the restored HSM, so the host must keep running while they are approved.
- * Returns how to finish the restore. Any other error is thrown again.
+ * Returns instructions for finishing a restore that needs quorum approval, and rethrows any other error.
+ * Pending requests are in the restored HSM's memory, so the host must keep running while they are approved.
  */
 function awaitingApproval(
   error: unknown,
@@ -100,7 +100,7 @@ function awaitingApproval(
   );
 }
 
-/** Returns this machine if an earlier run has added it, and the others that had its zones. */
+/** Returns this host, if an earlier run has registered it, and the other hosts that had its zones. */
 async function findMachines(
   api: ApiClient,
   hostId: string | undefined,
@@ -131,7 +131,7 @@ async function findMachines(
   }
 }
 
-/** Throws Failure if a forgotten `--zones` could give up a machine that is only switched off. */
+/** Throws Failure if a forgotten `--zones` could mark a host as lost that is only switched off. */
 function requireOneLost(replaced: readonly model.HsmMachine[], all: readonly model.HsmMachine[]): void {
   const silent = all.filter(({ Connected, GivenUp }) => !Connected && GivenUp === undefined);
   if (silent.length < 2 || !silent.some((each) => replaced.includes(each))) return;
@@ -142,7 +142,10 @@ function requireOneLost(replaced: readonly model.HsmMachine[], all: readonly mod
   );
 }
 
-/** A cluster whose secrets are not at hand does not hold the others up. A later run restores it. */
+/**
+ * Plans the restore of each cluster. A cluster whose secrets are missing is skipped, so that it does not
+ * block the others. A later run can restore it.
+ */
 async function planClusters(
   home: ApiClient,
   options: MachineRestoreOptions,
@@ -173,7 +176,10 @@ async function planClusters(
   return { plans, skipped };
 }
 
-/** A machine that was removed from the account no longer lists its clusters. */
+/**
+ * Returns the clusters that have no HSMs. This finds the clusters of a host that was removed from the
+ * account.
+ */
 const clustersWithoutHsms = async (api: ApiClient): Promise<readonly model.MachineCluster[]> =>
   (await listClusters(api)).flatMap(({ ClusterId = '', Hsms = [] }) =>
     Hsms.length === 0 ? { Region: api.region, ClusterId, HsmIds: [] } : [],

@@ -1,11 +1,11 @@
 /**
- * `lockholm init --as tenant-hsm-host`: docs/deployment/hosts.md.
+ * `lockholm init --as tenant-hsm-host`: sets up an HSM host for a tenant. See docs/deployment/hosts.md.
  *
- * The machine first runs without settings, and these are written only once the server has connected to it. So
- * after a wrong address, the command can be repeated with another.
+ * The host first runs without a configuration file. The file is written only after the server has connected,
+ * so the command can be repeated if the address was wrong.
  *
- * A restore comes last, and goes into the running service. A restart afterwards would lock the HSMs again,
- * and lose the requests that wait for a quorum.
+ * A restore is the last step, and goes into the running service. Restarting the service afterwards would lock
+ * the HSMs again, and lose the requests that are waiting for a quorum.
  */
 import { join } from 'node:path';
 import { assertDefined } from '../../../base/ids.ts';
@@ -90,7 +90,7 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
       if (!isRunning && replacement !== undefined)
         return ['# Then repeat this command, which restores the HSMs into the running service.'];
       const own = await register();
-      // The settings name this machine now, so it stays in the account whatever happens.
+      // The configuration file now exists, so the host stays registered even if the server does not connect.
       const machine = isRunning
         ? await awaitServer(api, own, { hasHadHsms: true })
         : assertDefined(await describeRegistered(api, own.MachineId), 'machine');
