@@ -199,8 +199,9 @@ test('with --stolen, the restore stops for each approval of the custodians, and 
     await run(`${command} --by ana --reason compromise`);
     sign(at(request), 'ana', 'ben');
     const approved = await run(`custodians run ${request}`, code);
-    assert.equal(approved.includes('create-access-key'), action !== 'backup promote', approved);
-    printed = await run(/init --restore \S+ --from .*/.exec(printed)?.[0] ?? assert.fail(printed), code);
+    const [, next] = /\n {2}lockholm (init --restore .*)\n/.exec(approved) ?? [];
+    assert.doesNotMatch(approved, /create-access-key/);
+    printed = await run(next ?? assert.fail(approved), code);
   }
   assert.match(printed, /passed a restore drill.*create-access-key .* 0{12} --request/s);
   assert.deepEqual(readFileSync(at('vault/seal')), readFileSync(at('server/seal/seal')));

@@ -16,6 +16,7 @@ import {
   readdirSync,
   readFileSync,
   realpathSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -185,6 +186,22 @@ async function replaceMachine(): Promise<void> {
   cpSync(at('found'), at('safe'), { recursive: true });
 }
 
+/** Repeats an interrupted restore in ways that must not continue it. */
+async function tryWrongRepetitions(): Promise<void> {
+  assert.match(await run('init --folder server --restore safe', 2), /--stolen is not finished/);
+  assert.match(await run(`${RESTORE} --at 2020-01-01T00:00:00Z`, 2), /another backup or time/);
+  assert.match(await run(RESTORE.replace('safe', 'found'), 2), /attacker could have changed it/);
+  const newest = `run/points/${readdirSync(at('run/points')).toSorted().at(-1)}`;
+  for (const [path, message] of [
+    [newest, /another backup or time/],
+    ['server/seal/seal', /Mount its disk/],
+  ] as const) {
+    renameSync(at(path), at('away'));
+    assert.match(await run(RESTORE, 2), message);
+    renameSync(at('away'), at(path));
+  }
+}
+
 before(async () => {
   await run(
     `init --folder server --backup backup --recovery-folder safe --law DE --provider nobody --public-url ${url} ` +
@@ -232,6 +249,7 @@ test('the review comes before anything is run, and bad input changes nothing', a
     ['unsealed --from run --yes', 1, /No seal .* needs generation 1/],
     ['safe --from run --backup used --yes', 2, /needs a new repository/],
     ['safe --from run --backup run/new --yes', 2, /run must not change/],
+    ['safe --from . --yes', 2, /would write to \S+safe,/],
     ['safe --from run --seal found/seal --yes', 2, /is never overwritten/],
   ] as const) {
     assert.match(await run(`init --folder server --stolen --restore ${flags}`, code), message);
@@ -252,9 +270,10 @@ for (let round = 0; round < rounds(1); round++)
       // A reboot starts the service, and an impatient operator tries to resume the account.
       await start();
       assert.ok(await attack());
-      assert.match(await run('backup promote', 3), /stolen seal is still in use/);
+      assert.match(await run('backup promote', 3), /stolen seal is still in use.*--stolen --folder \S+\n$/s);
       assert.match(await run(`account resume ${COMPANY} --yes`, 1), /a compromise is recorded/);
       await stop();
+      await tryWrongRepetitions();
     }
     const printed = await underAttack(run(`${RESTORE} --yes`));
     assert.match(printed, /passed a restore drill/);

@@ -12,6 +12,7 @@ import {
 } from '../account/recovery-steps.ts';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_INCOMPLETE } from '../failure.ts';
+import { describeUnfinishedRestore } from '../init/stolen/progress.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -86,10 +87,12 @@ export function describeAccountSteps(
 }
 
 /** No account can be secured yet, because the stolen seal would open its new access key. */
-const describeStolenSeal = (target: StepsTarget): readonly string[] => [
+const describeStolenSeal = async (target: StepsTarget, settingsFile: string | undefined) => [
   'A compromise is recorded, and the stolen seal is still in use, so the accounts stay suspended.',
-  'If you restored with lockholm init --restore --stolen, repeat that command. Otherwise run:',
-  `  ${rotateStolenCommand(target)}`,
+  ...((await describeUnfinishedRestore(settingsFile)) ?? [
+    'Rotate the seal:',
+    `  ${rotateStolenCommand(target)}`,
+  ]),
 ];
 
 /** Prints the result of a promotion, and what is left for the operator and the tenants to do. */
@@ -100,7 +103,9 @@ export async function showPromoted(promoted: Promoted, data: string, json = fals
   const status = await callOperator(data, 'GetStatus', {});
   const target = await findStepsTarget(data);
   const isSealStolen = status.Theft !== undefined && status.Theft.Rotated === undefined;
-  print((isSealStolen ? describeStolenSeal(target) : describeAccountSteps(promoted, target)).join('\n'));
+  // The owners of key stores cannot unlock them yet, because no access key works before the rotation.
+  if (isSealStolen) return print((await describeStolenSeal(target, status.SettingsFile)).join('\n'));
+  print(describeAccountSteps(promoted, target).join('\n'));
   for (const line of describeLockedKeyStores(status)) print(line);
 }
 

@@ -41,7 +41,7 @@ const GROUPS = {
     'backup-folder',
     'backup-to-server',
   ],
-  'Disaster recovery:': ['restore', 'at', 'from', 'share', 'user', 'yes'],
+  'Disaster recovery:': ['restore', 'at', 'from', 'stolen', 'share', 'user', 'yes'],
 };
 
 /** Headings in their order. An option that no group names is listed under Commander's default heading. */

@@ -7,7 +7,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rm, rmdir } from 'node:fs/promises';
+import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { printable } from '../../base/text/printable.ts';
@@ -51,6 +51,7 @@ import {
   serviceSteps,
   userSteps,
 } from './steps.ts';
+import { readProgress } from './stolen/progress.ts';
 import { selectCommands, showSharedDisks, startCommand } from './summary.ts';
 
 export interface RestoreOptions {
@@ -86,7 +87,14 @@ export async function restoreServer(
   given: Answers,
   options: RestoreOptions,
 ): Promise<void> {
-  const plan = await planRestore(draftRestore(recovery, given, options.codes, options.copy));
+  const draft = draftRestore(recovery, given, options.codes, options.copy);
+  const unfinished = await readProgress(draft.layout);
+  if (unfinished !== undefined)
+    throw new Failure(
+      `A restore with --stolen is not finished, so nothing was changed. If the server was not compromised, remove ${draft.layout.stolenRestore}. Otherwise continue:\n  ${unfinished.command}`,
+      EXIT_USAGE,
+    );
+  const plan = await planRestore(draft);
   const { source, settings } = plan;
   refuseSharesForKeyHost(settings, options);
   const place = settings.store ?? settings.data;
@@ -106,11 +114,8 @@ export async function restoreServer(
   if (!options.isDryRun) for (const { code, keyFile } of plan.admissions) await fetchKey(code, keyFile);
   if (source === 'backup' && options.isDryRun)
     print(`The data would be restored from ${plan.copy ?? plan.backup}.`);
-  else if (source === 'backup') {
-    // An unfinished restore with --stolen must not continue on this data.
-    await rm(plan.layout.stolenRestore, { force: true });
+  else if (source === 'backup')
     await restoreData(plan, options, checkOfSeal(plan.readable, options.findShares));
-  }
   await runSteps(machineSteps(plan), options.isDryRun);
   if (!options.isDryRun) {
     await showNextSteps(plan);
@@ -139,12 +144,15 @@ function reportUnusableCertificates({ layout, settings, readable }: RestorePlan)
 const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean =>
   pending?.newestPoint === null && pending.time <= at;
 
-/** Restores the backup into the data folder, and into the database if there is one. */
+/**
+ * Restores the backup into the data folder, and into the database if there is one. Prints the items that the
+ * backup lacks, and returns their number.
+ */
 export async function restoreData(
   { readable, backup, copy }: RestorePlan,
   { at, isStolen = false }: Pick<RestoreOptions, 'at'> & { readonly isStolen?: boolean },
   seal: SealCheck,
-): Promise<void> {
+): Promise<number> {
   const { data, store, storePasswordFile } = readable;
   await using closing = new AsyncDisposableStack();
   const postgres =
@@ -181,6 +189,7 @@ export async function restoreData(
     print(`${printable(id)} is detached, and has its content of ${isoTime(time)}.`);
   for (const loss of losses) printNotice(`LOST: ${printable(loss)}`);
   if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+  return losses.length;
 }
 
 /** Creates the folders above `path`, and removes them again if `work` fails. */

@@ -5,6 +5,7 @@ import type { OperatorOutput } from '../../server/platform/service/operator/api.
 import { describeSecuring, findStepsTarget } from '../account/recovery-steps.ts';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
+import { describeUnfinishedRestore } from '../init/stolen/progress.ts';
 import { askServer, callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -72,7 +73,7 @@ export async function followRotation(
 
 /** Prints the steps that secure each account. The exit code is 3 unless all of them are suspended. */
 async function showUnsecuredAccounts(data: string, { Next }: SealState, show: typeof print): Promise<void> {
-  const { Theft, Backup } = await callOperator(data, 'GetStatus', {});
+  const { Theft, Backup, SettingsFile } = await callOperator(data, 'GetStatus', {});
   if (Theft === undefined)
     throw new Failure(
       'The accounts cannot be listed, because the database is damaged. Assume that stolen credentials still work: ' +
@@ -84,7 +85,10 @@ async function showUnsecuredAccounts(data: string, { Next }: SealState, show: ty
   if (accounts.some(({ isSuspended }) => !isSuspended)) process.exitCode = EXIT_INCOMPLETE;
   const order =
     Next === undefined ? [] : ['The following steps work only after the rotation is complete on all nodes.'];
-  show(['', ...order, ...describeSecuring(accounts, await findStepsTarget(data))].join('\n'));
+  const steps =
+    (await describeUnfinishedRestore(SettingsFile)) ??
+    describeSecuring(accounts, await findStepsTarget(data));
+  show(['', ...order, ...steps].join('\n'));
 }
 
 async function waitForRotation(data: string): Promise<SealState> {

@@ -9,6 +9,7 @@ import { print, quoteForShell } from '../../output.ts';
 import type { Layout } from '../layout.ts';
 import type { RestorePlan } from '../restore-plan.ts';
 import { hasSystemd, showSharedDisks, startCommand } from '../summary.ts';
+import type { Progress } from './progress.ts';
 import { rootProfileOf } from './recovery-update.ts';
 import type { Completion, Pause } from './secure-server.ts';
 
@@ -19,8 +20,14 @@ function startLine(layout: Layout): string {
   return `${layout.isSystem ? 'runuser -u lockholm -- ' : ''}lockholm serve ${config} & lockholm admin wait ${config}`;
 }
 
-/** The settings are on this machine by now, so the flags that changed them are not needed again. */
-function repeatCommand({ recovery, copy = '', layout }: RestorePlan, shareFiles: readonly string[]): string {
+/**
+ * Returns the command that continues the restore. It omits settings, which the configuration file has by
+ * then.
+ */
+export function repeatCommand(
+  { recovery, copy = '', layout }: RestorePlan,
+  shareFiles: readonly string[],
+): string {
   const folder = layout.isSystem ? [] : ['--folder', layout.folder];
   const shares = shareFiles.flatMap((file) => ['--share', file]);
   return ['lockholm', 'init', '--restore', recovery, '--from', copy, '--stolen', ...folder, ...shares]
@@ -36,7 +43,7 @@ export function showPause(
   plan: RestorePlan,
   { reason, steps }: Pause,
   isRunning: boolean,
-  shareFiles: readonly string[],
+  command: string,
 ): void {
   process.exitCode = EXIT_INCOMPLETE;
   const start = isRunning ? [] : [startLine(plan.layout)];
@@ -46,29 +53,34 @@ export function showPause(
       reason,
       ...indented([...start, ...steps]),
       'Then continue the restore:',
-      `  ${repeatCommand(plan, shareFiles)}`,
+      `  ${command}`,
     ].join('\n'),
   );
 }
 
 /**
- * Prints what is left after the restore. The exit code is 3 if a secret is still stolen, or a check failed.
+ * Prints what is left after the restore. The exit code is 3 if a secret is still stolen, a check failed, or
+ * the backup lacked data.
  */
 export function showCompletion(
   plan: RestorePlan,
   completion: Completion,
   isRunning: boolean,
-  secrets: readonly string[],
+  { secrets, losses = 0 }: Progress,
 ): void {
   const { settings, recovery, layout } = plan;
   const { target, ownAccounts, otherAccounts, status, problems } = completion;
-  if (secrets.length + problems.length > 0) process.exitCode = EXIT_INCOMPLETE;
+  if (secrets.length + problems.length + losses > 0) process.exitCode = EXIT_INCOMPLETE;
   const paragraph = (title: string, lines: readonly string[]) => {
     if (lines.length > 0) print(['', title, ...indented(lines)].join('\n'));
   };
   print('\nThe compromise is recorded, the seal is rotated, and the recovery folder is up to date.');
   if (problems.length === 0) print('The new backup passed a restore drill.');
   showSharedDisks(plan);
+  if (losses > 0)
+    paragraph('LOST: The restored backup was incomplete. To find the affected data, run:', [
+      `lockholm admin scrub --data ${quoteForShell(settings.data)}`,
+    ]);
   paragraph('NOT FINISHED:', problems);
   paragraph('STILL STOLEN. Replace these secrets yourself, and then run lockholm doctor:', secrets);
   if (settings.tls === 'auto')

@@ -20,12 +20,13 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { isWithin } from '../../../base/files/disks.ts';
-import { assertDefined } from '../../../base/ids.ts';
 import { readPendingRestore } from '../../../server/backup/restore/pending-restore.ts';
 import { readSealState } from '../../../server/key-host/commands.ts';
 import { confirm } from '../../confirm.ts';
+import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { fetchKey } from '../../machine/add.ts';
 import { print } from '../../output.ts';
+import { adoptKeys } from '../admissions.ts';
 import { describeUnusableCertificates } from '../certificates.ts';
 import { whileServing } from '../first-start.ts';
 import type { Answers } from '../questions.ts';
@@ -37,11 +38,11 @@ import {
   restoreData,
 } from '../restore.ts';
 import { draftRestore, planRestore, type RestoreDraft, type RestorePlan, refusal } from '../restore-plan.ts';
-import { writtenFolders } from '../service.ts';
+import { namesIn, writtenFolders } from '../service.ts';
 import { canStart, isRunning, startService } from '../start-service.ts';
 import { listStep, runStep, runSteps } from '../steps.ts';
-import { showCompletion, showPause } from './next-steps.ts';
-import { findProgress, type Progress, saveProgress } from './progress.ts';
+import { repeatCommand, showCompletion, showPause } from './next-steps.ts';
+import { type Progress, readProgress, saveProgress } from './progress.ts';
 import { describeRecoveryFolder } from './review.ts';
 import { selectSeal } from './seals.ts';
 import { findStolenSecrets } from './secrets.ts';
@@ -62,39 +63,73 @@ export async function restoreStolenServer(
   const draft = draftRestore(recovery, given, options.codes, options.copy);
   refuseSharesForKeyHost(draft.settings, options);
   checkPlaces(draft, options.copy);
-  const earlier = await findProgress(draft);
+  const earlier = await findEarlierRun(draft, options);
   if (options.isDryRun)
     return print([...describeRecoveryFolder(draft), 'Nothing was changed, because of --dry-run.'].join('\n'));
-  if (earlier === undefined)
+  if (earlier?.recovery !== draft.recovery)
     await confirm(
       describeRecoveryFolder(draft),
       'Do you trust all of this?',
       options.isConfirmed,
       'Nothing was changed. If you trust all of this, repeat the command with --yes.',
     );
-  else print(`An earlier run has restored ${earlier.from}. This run keeps that data, and continues.`);
+  if (earlier !== undefined)
+    print(`An earlier run has restored ${earlier.from}. This run keeps that data, and continues.`);
   const plan = await planRestore(draft, earlier !== undefined);
   await checkData(plan, earlier);
 
   // The service's user must be able to pass through new folders. Every secret has an explicit mode.
   process.umask(0o022);
   for (const { code, keyFile } of plan.admissions) await fetchKey(code, keyFile);
-  const progress = earlier ?? (await restoreWithMatchingSeal(plan, options));
+  const ofThisRun = { command: repeatCommand(plan, options.shareFiles), recovery: plan.recovery };
+  const restored = earlier ?? (await restoreWithMatchingSeal(plan, options, ofThisRun));
+  const progress = { ...restored, ...ofThisRun, losses: restored.losses ?? 0 };
+  await saveProgress(plan.layout, progress);
   // A server that has started owns its files already, and may be changing them.
   const steps = machineSteps(plan, progress.seal).filter(
     ([what]) => what !== 'data' || plan.source !== 'survived',
   );
   await runSteps(steps, false);
+  await adoptKeys(plan, plan.admissions);
 
   const outcome = await withServer(plan, () => secureServer(plan, progress.id, options.shareFiles));
   const isUp = await isRunning(plan.settings.data);
-  if (outcome.kind === 'pause') return showPause(plan, outcome, isUp, options.shareFiles);
-  showCompletion(plan, outcome, isUp, progress.secrets);
+  if (outcome.kind === 'pause') return showPause(plan, outcome, isUp, progress.command);
+  showCompletion(plan, outcome, isUp, progress);
   await rm(plan.layout.stolenRestore);
 }
 
+/** Returns the name of the newest recovery point in a backup, or undefined if it has none. */
+const findNewestPoint = (backup: string): string | undefined =>
+  namesIn(join(backup, 'points')).toSorted().at(-1);
+
+/**
+ * Returns the progress of an earlier run that has restored data. Rejects with Failure if the operator has
+ * chosen another backup or time since, which may be because the first one was from after the intrusion.
+ */
+async function findEarlierRun(
+  { layout, settings }: RestoreDraft,
+  { copy, at }: StolenRestore,
+): Promise<Progress | undefined> {
+  const progress = await readProgress(layout);
+  if (progress === undefined || namesIn(settings.data).length === 0) return undefined;
+  // The backup may have been deleted, and the printed command has no --at.
+  const isSamePoint =
+    (findNewestPoint(copy) ?? progress.newestPoint) === progress.newestPoint &&
+    (at ?? progress.at) === progress.at;
+  if (progress.from === copy && isSamePoint) return progress;
+  throw refusal(
+    `${settings.data} has the data of another backup or time. To start over, stop the server, and move its data, its seal and its new repository away.`,
+  );
+}
+
 /** Throws Failure if the server would write to the backup that is restored, or its address is unknown. */
-function checkPlaces({ settings }: RestoreDraft, copy: string): void {
+function checkPlaces({ settings, recovery, layout }: RestoreDraft, copy: string): void {
+  const inside = [recovery, layout.folder].find((folder) => isWithin(folder, copy));
+  if (inside !== undefined)
+    throw refusal(
+      `The restore would write to ${inside}, but ${copy} must not change. Move that folder out of it.`,
+    );
   const written = writtenFolders(settings).find((folder) => isWithin(folder, copy) || isWithin(copy, folder));
   if (written !== undefined)
     throw refusal(
@@ -104,11 +139,25 @@ function checkPlaces({ settings }: RestoreDraft, copy: string): void {
     throw refusal('The new profiles need the server’s address: add --public-url.');
 }
 
+const otherRestore = (data: string): Failure =>
+  new Failure(`${data} has the data of another restore. Move that folder away.`, EXIT_USAGE);
+
+/**
+ * Rejects with Failure unless `data` was restored from `backup`, and its first start will record the theft.
+ */
+async function requireOwnRestore(data: string, backup: string | undefined): Promise<void> {
+  const pending = await readPendingRestore(data);
+  if (!pending?.isStolen || pending.path !== backup) throw otherRestore(data);
+}
+
 /** Rejects with Failure if this machine has data or a seal that this command did not put there. */
 async function checkData({ settings, source }: RestorePlan, earlier: Progress | undefined): Promise<void> {
   const { data, seal, keyHost } = settings;
-  if (source === 'restored' && !(earlier && (await readPendingRestore(data))?.isStolen))
-    throw refusal(`${data} has the data of another restore. Move that folder away.`);
+  if (source === 'restored') await requireOwnRestore(data, earlier?.from);
+  if (source === 'survived' && earlier?.losses === undefined) throw otherRestore(data);
+  // The seal may have been rotated, so the stolen one must not be put in its place.
+  if (source === 'survived' && keyHost === null && !existsSync(seal))
+    throw refusal(`The server has already started with ${seal}, which is missing now. Mount its disk.`);
   if (earlier === undefined && keyHost === null && existsSync(seal))
     throw refusal(
       `${seal} exists, and is never overwritten. Use an empty disk. If you trust that seal, and the recovery folder lacks it, move it there as seal.old.`,
@@ -116,17 +165,28 @@ async function checkData({ settings, source }: RestorePlan, earlier: Progress | 
 }
 
 /** The progress is saved when the seal is known, which is before the restored folder gets its name. */
-async function restoreWithMatchingSeal(plan: RestorePlan, options: StolenRestore): Promise<Progress> {
-  const start: Progress = { id: randomUUID(), from: options.copy, secrets: findStolenSecrets(plan) };
+async function restoreWithMatchingSeal(
+  plan: RestorePlan,
+  options: StolenRestore,
+  ofThisRun: Pick<Progress, 'command' | 'recovery'>,
+): Promise<Progress> {
+  const { copy, at } = options;
+  const backup = { from: copy, newestPoint: findNewestPoint(copy), at };
+  let progress: Progress = { id: randomUUID(), ...ofThisRun, ...backup, secrets: findStolenSecrets(plan) };
   const hasKeyHost = plan.settings.keyHost !== null;
-  if (hasKeyHost) await saveProgress(plan.layout, start);
+  if (hasKeyHost) await saveProgress(plan.layout, progress);
   const check = hasKeyHost
     ? checkOfSeal(plan.readable, options.findShares)
-    : selectSeal(plan, options, (seal) => saveProgress(plan.layout, { ...start, seal }));
-  await restoreData(plan, { at: options.at, isStolen: true }, check);
-  const progress = assertDefined(await findProgress(plan), 'progress of the restore');
-  if (progress.seal !== undefined) print(`The matching seal is ${join(plan.recovery, progress.seal)}.`);
-  return progress;
+    : selectSeal(plan, options, (seal) => {
+        progress = { ...progress, seal };
+        return saveProgress(plan.layout, progress);
+      });
+  const losses = await restoreData(plan, { at, isStolen: true }, check);
+  // If an interrupted restore had filled PostgreSQL, this run has only completed it, and selected no seal.
+  await requireOwnRestore(plan.settings.data, copy);
+  const seal = progress.seal ?? (await readProgress(plan.layout))?.seal;
+  if (seal !== undefined) print(`The matching seal is ${join(plan.recovery, seal)}.`);
+  return { ...progress, ...(seal !== undefined && { seal }), losses };
 }
 
 /**
