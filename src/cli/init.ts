@@ -1,3 +1,8 @@
+/**
+ * Defines the options of `lockholm init`, and selects what it does: set up a new server, add a cluster node,
+ * add SSO, set up a key, HSM or volume host, or restore a lost or compromised machine. The work is done in
+ * init/, whose README has an overview.
+ */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -135,7 +140,7 @@ export function registerInit(program: Command): void {
       const shares = { findShares: givenShares(command), shareFiles: share ?? [] };
       const common = { isDryRun: dryRun, at, codes, ...shares };
       const copy = options.from && resolve(options.from);
-      // These imports load the services, which a new server needs only in its own process.
+      // These imports are lazy because they load all services, which the other modes do not need.
       if (options.stolen && copy) {
         const { restoreStolenServer } = await import('./init/stolen/restore.ts');
         return restoreStolenServer(restore, given, { ...common, copy, isConfirmed: options.yes === true });
@@ -158,7 +163,7 @@ function kindOfRecoveryFolder(folder: string): KindName | undefined {
 const withoutFormerNames = ({ 'key-host-allow': server, ...others }: Answers): Answers =>
   server === undefined ? others : { server, ...others };
 
-/** Throws Failure for an option that only other kinds of machine take. */
+/** Throws Failure if an option was given that applies only to another kind of machine. */
 function refuseOtherOptions(options: MachineOptions, kind: KindName | undefined): void {
   for (const other of kindNames)
     for (const name of lifeCycles[other].options) {
@@ -177,7 +182,10 @@ function refuseArguments([first]: readonly string[]): void {
     throw new Failure(`${first} belongs to no flag. Separate the items of a list with commas.`, EXIT_USAGE);
 }
 
-/** A key host that a code admits can be checked only after the code is spent. */
+/**
+ * Returns the steps that enroll the hosts. A key host that is enrolled with a code is checked here, because
+ * it cannot be reached before the code is used.
+ */
 function keySteps(site: Site, admissions: readonly Admission[]): readonly Step[] {
   const finish = async (): Promise<void> => {
     await adoptKeys(site, admissions);
@@ -234,8 +242,8 @@ async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Pr
 }
 
 /**
- * Adds the answers that `init` finds itself: the proxies of its environment. If an earlier run has written
- * the settings, its proxies and the CA that it offered stay, whatever the environment is now.
+ * Adds the proxy settings from the environment to the answers. If an earlier run has written the
+ * configuration file, its proxies and its CA for SSO are kept instead.
  */
 function withDetected(answers: Answers, layout: Layout): Answers {
   if (!existsSync(layout.settings)) return withEnvironmentProxies(answers);
@@ -244,7 +252,10 @@ function withDetected(answers: Answers, layout: Layout): Answers {
   return { ...proxyAnswers(written), ...ca, ...answers };
 }
 
-/** Version 0.4.0 installed no timer. Of several nodes, the one that has run a drill counts as the first. */
+/**
+ * Installs the weekly checks on a server that version 0.4.0 set up without them. In a high-availability
+ * cluster, a node that has run a restore drill is treated as the first node.
+ */
 async function addRoutineChecks(layout: Layout, isDryRun: boolean): Promise<void> {
   const settings = writtenSettings(layout);
   const isAnotherNode = settings.store !== null && (await readLastDrill(settings.data)) === undefined;

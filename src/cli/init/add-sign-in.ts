@@ -1,4 +1,7 @@
-/** `lockholm init --sign-in` on a server that is set up and running. Only a new proxy needs a restart. */
+/**
+ * Implements `lockholm init --sign-in` for a server that is already running. It creates the first role for
+ * single sign-on (SSO), and adds the SSO settings. The server needs a restart only if a proxy is added too.
+ */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -39,16 +42,17 @@ import { systemctlLine } from './summary.ts';
 
 const KEYS = ['folder', 'profile', 'account', ...[...signInRows, ...signInQuestions].map(({ key }) => key)];
 
-/** Whether the answers are only about sign-in, and for a server that is set up. */
+/** Returns whether the answers only add SSO to a server that is already set up. */
 export async function addsSignIn(layout: Layout, given: Answers): Promise<boolean> {
   const isOnlySignIn = 'sign-in' in given && Object.keys(given).every((key) => KEYS.includes(key));
   if (!isOnlySignIn || !existsSync(layout.settings)) return false;
   const { signIn, data } = writtenSettings(layout);
-  // An interrupted first run may have had the same flags, and have asked for its other answers.
+  // If SSO is configured but the setup is incomplete, these flags repeat an interrupted first run, which
+  // prompted for its other answers.
   return signIn === null || existsSync(layout.unit) || isRunning(data);
 }
 
-/** Adds sign-in to the running server of `layout`. It can be repeated. Rejects with Failure. */
+/** Adds SSO to the running server of `layout`. It can be repeated. Rejects with Failure. */
 export async function addSignIn(layout: Layout, given: Answers, isDryRun: boolean): Promise<void> {
   const before = writtenSettings(layout);
   const answers = await completeAnswers(given, terminal, signInQuestions);
@@ -97,8 +101,9 @@ export async function addSignIn(layout: Layout, given: Answers, isDryRun: boolea
 }
 
 /**
- * Checks the provider on the server's route. If the server has no proxy and cannot reach the provider, it
- * tries the proxy of HTTPS_PROXY. Returns the accepted CA, if one was offered, and the new proxy settings.
+ * Checks that the identity provider is reachable with the server's proxy and CA settings. If the server has
+ * no proxy and cannot reach the provider, the proxy in HTTPS_PROXY is tried. Returns the CA that the operator
+ * has accepted, if any, and the new proxy settings.
  */
 async function reachIssuer(settings: Settings): Promise<{ ca: string | undefined; proxies: Answers }> {
   try {
@@ -138,7 +143,10 @@ async function openAsAdministrator(settings: Settings, profile: string | undefin
   );
 }
 
-/** Writes the settings, and their copy if it was current. Returns whether it was. */
+/**
+ * Writes the configuration file, and updates its copy in the recovery folder if that copy was up to date.
+ * Returns whether the copy was updated.
+ */
 async function writeWithCopy(file: DeclarationsFile, { recoveryFolder }: Settings): Promise<boolean> {
   const copy = recoveryFolder === null ? undefined : join(recoveryFolder, SETTINGS_COPY);
   const isCurrent =

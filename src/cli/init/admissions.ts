@@ -1,4 +1,8 @@
-/** `lockholm init --machine`: admits machines on a server that `machine add` cannot be run on yet. */
+/**
+ * Implements `lockholm init --machine`, which enrolls key, HSM and volume hosts before the server exists,
+ * when `machine add` cannot be run yet. Each host prints a one-time code, with which the server fetches the
+ * pre-shared key of that host.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isWithin } from '../../base/files/disks.ts';
@@ -17,15 +21,17 @@ export interface Codes {
   readonly keyFile: string | undefined;
 }
 
-/** A code, and the file for the pre-shared key that it fetches. */
+/** The enrollment of one host: its code, and the file for the pre-shared key that the code fetches. */
 export interface Admission {
   readonly code: MachineCode;
   readonly keyFile: string;
-  /** The entry that the settings have had for this machine. */
+  /** The host's previous entry in the setting `machines`, if it had one. */
   readonly replaced: HostEntry | undefined;
 }
 
-/** Returns the values of the flags, with the codes from standard input for `-`. Rejects with Failure. */
+/**
+ * Parses `--machine` and `--key-file`. For `-`, it reads the codes from standard input. Rejects with Failure.
+ */
 export async function givenCodes(text: string | undefined, keyFile: string | undefined): Promise<Codes> {
   const codes = listOf(text && (await readCodes(text))).map(parseCode);
   if (keyFile !== undefined && codes.length !== 1)
@@ -33,7 +39,10 @@ export async function givenCodes(text: string | undefined, keyFile: string | und
   return { codes, keyFile };
 }
 
-/** Returns the entries of the setting `machines` with those of the codes. It spends no code. */
+/**
+ * Returns the entries of the setting `machines` with the new hosts added, and the enrollment of each new
+ * host. It uses up no code.
+ */
 export function planAdmissions({ codes, keyFile }: Codes, layout: Layout, known: readonly HostEntry[] = []) {
   let entries = known;
   const admissions = codes.map((code): Admission => {
@@ -48,11 +57,14 @@ export function planAdmissions({ codes, keyFile }: Codes, layout: Layout, known:
 export const admitsKeyHost = (admissions: readonly Admission[]): boolean =>
   admissions.some(({ code }) => code.kind === 'key-host');
 
-/** Returns the steps that spend the codes. */
+/** Returns the steps that fetch the pre-shared keys, which uses up the codes. */
 export const admissionSteps = (admissions: readonly Admission[]): readonly Step[] =>
   admissions.map(({ code, keyFile, replaced }) => ['key', keyFile, () => fetchKey(code, keyFile, replaced)]);
 
-/** Gives the service the keys that codes have fetched, here or on the node from which they were copied. */
+/**
+ * Makes the service's user the owner of the pre-shared keys, whether they were fetched here or copied from
+ * another node.
+ */
 export async function adoptKeys(site: Site, admissions: readonly Admission[]): Promise<void> {
   const copied = hostsIn(site.settings).filter(({ key }) =>
     isWithin(key, join(site.layout.folder, 'machines')),

@@ -10,7 +10,7 @@ import { type Answers, type Question, questions, unaskedSettings } from './quest
 
 const all = [...questions, ...unaskedSettings];
 
-/** The answers that would have no effect without another. */
+/** Maps each answer that depends on another one to a description of what it requires. */
 const NEEDS = {
   'key-host-key': '--key-host',
   'seal-needs': 'the seal on this machine, and so no key host',
@@ -26,13 +26,14 @@ const NEEDS = {
 };
 
 /**
- * Validates the answers in the flags, and in the file of `--answers`, which flags override. Throws Failure.
+ * Returns the validated answers from the flags and the `--answers` file. Flags take precedence. Throws
+ * Failure.
  */
 export function readAnswers(flags: Answers): Answers {
   const cwd = process.cwd();
   const { answers: file } = flags;
   const formerKeys = renamings.map(({ former }) => former.key);
-  // The settings of a machine are read as answers too.
+  // A host's configuration file is also read as an answers file, so `as` is accepted.
   const names = { env: [], keys: [...all.map(({ key }) => key), ...formerKeys, 'as'] };
   const inFile = file === undefined ? undefined : asUsageError(() => readYaml(file, cwd, names));
   const answers: Record<string, string> = {};
@@ -60,8 +61,8 @@ function underAnyName(
 }
 
 /**
- * Adds the defaults. If a required answer is missing, it asks all open questions, or rejects without a
- * terminal.
+ * Adds the defaults to the answers. If a required answer is missing, it prompts for all unanswered questions,
+ * or rejects with Failure if there is no terminal.
  */
 export async function completeAnswers(
   given: Answers,
@@ -95,7 +96,7 @@ async function askUntilValid(
   const { text } = question;
   const prompt = `${text.charAt(0).toUpperCase()}${text.slice(1)}${fallback === undefined ? '' : ` [${fallback || 'none'}]`}: `;
   for (;;) {
-    // No shell expands a tilde here.
+    // Expand tildes, because typed answers do not pass through a shell.
     const typed = (await ask(prompt, instead, on)).trim().replace(/(?<=^|[,= ])~(?=\/)/g, homedir);
     try {
       const answer = parseAnswer(question, settingInput(typed, 'That answer', process.cwd())) || fallback;
@@ -121,7 +122,7 @@ function parseAnswer({ parse }: Question, { raw, folder, place }: SettingInput):
   }
 }
 
-/** Returns a value of YAML in the form of a flag. */
+/** Converts a YAML value to the text that the equivalent flag would have. */
 function textOf(raw: unknown): string {
   if (typeof raw === 'boolean') return raw ? 'yes' : 'no';
   const items = [raw ?? ''].flat();

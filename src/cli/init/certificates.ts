@@ -1,7 +1,7 @@
 /**
- * Judges the copies of certificates in the recovery folder. Certificates are renewed more often than that
- * folder leaves its safe, so a copy is expected to be old: `doctor` tolerates an old copy, and
- * `init --restore` reports a certificate that has expired.
+ * Checks the copies of certificates in the recovery folder, the offline folder from which a server is
+ * restored. Certificates are renewed more often than that folder is updated, so its copies are often old.
+ * `doctor` therefore tolerates a copy from before a renewal, and `init --restore` reports an expired one.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** The company's own account, and calls to a server of this machine as the root of an account. */
+/**
+ * Creates the company's own account during `lockholm init`, and connects to the local server as the root user
+ * of the account that uses SSO.
+ */
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,8 +18,8 @@ import { ApiClient } from '../api-client.ts';
 import { callOperator } from '../operator-client.ts';
 
 /**
- * Creates the account unless it exists, and adds its keys to the credentials file unless they are there.
- * `clientLines` complete each profile.
+ * Creates the account unless it exists, and adds its profiles to the credentials file unless the file has
+ * them. `clientLines` is appended to each profile.
  */
 export async function createCompany(
   data: string,
@@ -33,7 +36,7 @@ export async function createCompany(
   const { Accounts } = await callOperator(data, 'ListAccounts', {});
   let added: string;
   if (Accounts.some((each) => each.AccountId === AccountId)) {
-    // An init file has created the account, or an interrupted run, which has lost its keys.
+    // The account is from an init file, or from an interrupted run that did not save its access keys.
     const made = await callOperator(data, 'CreateAccessKey', { AccountId, Name: COMPANY });
     added = section(COMPANY, made.AccessKey);
   } else {
@@ -45,11 +48,11 @@ export async function createCompany(
 }
 
 /**
- * Returns a client with the root access key of the account for sign-in, or undefined unless the recovery
- * folder has that key. The server must be running.
+ * Returns a client with the root access key of the SSO account, or undefined if the recovery folder lacks
+ * that key. The server must be running.
  *
- * The public name may not lead to this machine yet, and the first start listens on another port. So the
- * client connects to the local address, and accepts the server's own certificate there under any name.
+ * The public name may not resolve to this machine yet, and the first start listens on another port. The
+ * client therefore connects to the local address, and accepts the server's own certificate under any name.
  */
 export async function openAsRoot(settings: Settings): Promise<ApiClient | undefined> {
   const { data, recoveryFolder, signInAccount, tlsCert, tls } = settings;
@@ -59,7 +62,8 @@ export async function openAsRoot(settings: Settings): Promise<ApiClient | undefi
   if (credentials === undefined) return undefined;
   const { Endpoint, ClientRegion: region } = await callOperator(data, 'GetStatus', {});
   const trusted = tlsCert ?? (tls === 'auto' ? authorityPath(data) : undefined);
-  // This takes only the first certificate of a chain. The others vouch for strangers too.
+  // Trust only the first certificate of the chain, because its CAs have also signed other servers'
+  // certificates.
   const ca = trusted && new X509Certificate(await readFile(trusted)).toString();
   const anyName = { allowPartialTrustChain: true, checkServerIdentity: () => undefined };
   const local = { endpoint: new URL(Endpoint), region, credentials, ca, tls: anyName };

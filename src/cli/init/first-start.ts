@@ -1,4 +1,7 @@
-/** Runs Lockholm as the service will: as its user, and without settings from the environment. */
+/**
+ * Runs Lockholm commands and temporary servers as child processes of `lockholm init`. By default they run as
+ * the service will: as the service's user, and without `LOCKHOLM_*` variables.
+ */
 import { type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { hardened } from '../../base/processes/hardening.ts';
@@ -10,7 +13,7 @@ import { findServiceUser } from './service.ts';
 const MAIN = programFile('main');
 const START_MS = 120_000;
 const LOOPBACK = '--listen=127.0.0.1:0';
-/** No client may reach the server yet, and the real ports may be in use. */
+/** The flags of a temporary server. Clients must not reach it yet, and the real ports may be in use. */
 const PRIVATE = [LOOPBACK, '--admin-listen=', '--console-listen=off', '--nodes=1'];
 
 function launch(words: readonly string[], user: ReturnType<typeof findServiceUser>) {
@@ -31,11 +34,11 @@ function launch(words: readonly string[], user: ReturnType<typeof findServiceUse
   return { child, failure, succeeded: once(child, 'close').then(([code]) => code === 0) };
 }
 
-/** Runs a command. Rejects with its error. */
+/** Runs a `lockholm` command as the service's user. Rejects with the end of its error output. */
 export const runAsService = (site: Site, ...words: readonly string[]): Promise<void> =>
   runCommand(site, words, findServiceUser(site));
 
-/** Like `runAsService`, but as the present user, who can read the recovery folder. */
+/** Like `runAsService`, but runs as the current user, who can read the recovery folder. */
 export const runAsOperator = (site: Site, ...words: readonly string[]): Promise<void> =>
   runCommand(site, words, undefined);
 
@@ -48,7 +51,10 @@ async function runCommand(
   if (!(await succeeded)) throw failure();
 }
 
-/** Starts a server or machine on loopback ports, runs `work`, and stops it. A server completes its backup. */
+/**
+ * Starts a server or host on loopback ports, runs `work`, and stops it. A server completes its backup before
+ * it exits.
+ */
 export function whileServing<T>(site: Site, work: () => Promise<T>): Promise<T> {
   const { as, xksListen } = site.settings;
   const ports =
@@ -58,7 +64,10 @@ export function whileServing<T>(site: Site, work: () => Promise<T>): Promise<T> 
   return whileRunning(site, ['serve', ...ports, '--config', site.layout.settings], work);
 }
 
-/** Starts `lockholm` with these words, runs `work` once it is ready, and stops it. Rejects with its error. */
+/**
+ * Starts `lockholm` with these arguments, runs `work` once the process is ready, and stops the process.
+ * Rejects if either fails.
+ */
 export async function whileRunning<T>(
   site: Site,
   words: readonly string[],

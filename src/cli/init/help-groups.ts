@@ -44,7 +44,7 @@ const GROUPS = {
   'Disaster recovery:': ['restore', 'at', 'from', 'stolen', 'share', 'user', 'yes'],
 };
 
-/** Headings in their order. An option that no group names is listed under Commander's default heading. */
+/** The headings, in order. An option that is in no group appears under the default heading of Commander. */
 export const INIT_HEADINGS = Object.keys(GROUPS);
 
 export function groupOptions(options: readonly Option[]): void {

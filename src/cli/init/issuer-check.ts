@@ -1,4 +1,7 @@
-/** Tests the identity provider on the server's route, before `lockholm init` changes anything. */
+/**
+ * Tests the connection to the SSO identity provider before `lockholm init` changes anything. It uses the
+ * proxy and the CA that the server will use.
+ */
 import { X509Certificate } from 'node:crypto';
 import { getCACertificates, TLSSocket } from 'node:tls';
 import { asConnectionError, type ConnectionError } from '../../base/net/connection-error.ts';
@@ -9,7 +12,7 @@ import type { Settings } from '../../server/settings/settings.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal } from '../hsm/prompt.ts';
 
-/** A command can wait longer than a request to the server. */
+/** The server's size limit applies, but not its timeouts, because a command can wait longer. */
 const LIMITS = { maxBytes: ISSUER_LIMITS.maxBytes };
 
 const refusal = (text: string, cause?: unknown) =>
@@ -53,7 +56,7 @@ async function requireIssuer(response: Response, issuer: string): Promise<void> 
     throw refusal(
       `${discoveryUrlOf(issuer)} describes no identity provider: give --sign-in the issuer URL that yours shows.`,
     );
-  // Tokens are compared with the setting letter by letter (OpenID Connect Discovery 1.0, section 4.3).
+  // The issuer in a token must match the setting exactly (OpenID Connect Discovery 1.0, section 4.3).
   if (named !== issuer)
     throw refusal(
       printable(`The provider at ${issuer} calls itself ${named}: if that is yours, give it to --sign-in.`),

@@ -1,4 +1,7 @@
-/** The parts of `lockholm init --as` that differ by the kind of machine. The rest follows its declaration. */
+/**
+ * The parts of `lockholm init --as` that are specific to key hosts, HSM hosts and volume hosts. The common
+ * part is in machine.ts, and is driven by the declarations in server/platform/machines/kinds.ts.
+ */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -30,10 +33,13 @@ export const lifeCycles: Readonly<Record<KindName, LifeCycle>> = {
 
 const settingsStep = (plan: HostPlan): Step => ['settings', plan.layout.settings, () => writeSettings(plan)];
 
-/** The first start creates the machine's id, its pre-shared key, and its seal if it has one. */
+/** Starts the host once, which creates its id, its pre-shared key, and its seal if it has one. */
 const startOnce = (plan: HostPlan): Promise<void> => whileServing(plan, async () => undefined);
 
-/** Returns the set-up of a machine that each server admits by giving a code to the command `words`. */
+/**
+ * Returns the setup of a host that servers enroll with a one-time code. `words` is the command that takes the
+ * code on the server.
+ */
 function withCodes(plan: HostPlan, words = ADD_MACHINE): SetUp {
   const { name, settings, answers } = plan;
   const host = settings.servers.address ?? reachedHost(settings.listen);
@@ -41,7 +47,8 @@ function withCodes(plan: HostPlan, words = ADD_MACHINE): SetUp {
     beforeService: [settingsStep(plan), ['data', settings.data, () => startOnce(plan)]],
     changes: [],
     async afterStart(isRunning) {
-      // A code has the port, which is not known yet if the system chooses it.
+      // A code contains the port. If the operating system chooses the port, it is unknown until the host
+      // runs.
       if (settings.listen.port === 0 && !isRunning) return ['lockholm machine code'];
       return Array.fromAsync(
         listOf(answers.server),
@@ -56,7 +63,11 @@ function withCodes(plan: HostPlan, words = ADD_MACHINE): SetUp {
   };
 }
 
-/** A machine that has had HSMs keeps its choice, so that no key enters a backup unasked. */
+/**
+ * Returns the setup of an HSM host. A new host sends its backups to the server. A host that has had HSMs
+ * keeps its backup target unless `--backup-to-server` is given, so that no key enters a backup without
+ * consent.
+ */
 async function prepareHsmHost(plan: HostPlan, { backupToServer }: MachineOptions): Promise<SetUp> {
   const { data } = plan.settings;
   const sendBackups = async (): Promise<void> => {
@@ -75,7 +86,10 @@ async function prepareHsmHost(plan: HostPlan, { backupToServer }: MachineOptions
   };
 }
 
-/** A new seal records that no server has had it. */
+/**
+ * Returns the setup of a key host. Its seal is restored, copied from `--existing-seal`, or new. A new seal
+ * records that it has never been on a server.
+ */
 async function prepareKeyHost(
   plan: HostPlan,
   { restore, existingSeal }: MachineOptions,

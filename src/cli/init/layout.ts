@@ -1,4 +1,7 @@
-/** Where `lockholm init` puts its files. */
+/**
+ * Defines where `lockholm init` puts its files. A system-wide installation uses /etc and /var/lib, and an
+ * installation for one user keeps everything in one folder.
+ */
 import { accessSync, constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -10,7 +13,7 @@ export const LAUNCHER = join(programFolder, '..', 'bin', 'lockholm');
 /** The name of the service that runs the routine checks, and of its timer. */
 export const CHECKS = 'lockholm-check';
 
-/** Returns the paths of the files that go with a settings file. None of them is secret. */
+/** Returns the paths of the files that belong to a configuration file. None of those files is secret. */
 export function filesBeside(settings: string) {
   const isSystem = settings === SYSTEM_FILE;
   const folder = isSystem ? '/etc/lockholm' : dirname(settings);
@@ -34,8 +37,8 @@ export type Layout = ReturnType<typeof filesBeside>;
 const HOME_FOLDERS = { 'system-for-root': 'lockholm-server', user: 'lockholm-hsms' };
 
 /**
- * Without a folder, root gets a service of the system, and another user one in the home folder. With the
- * manager `user`, root is such a user too.
+ * Returns the layout of an installation in `folder`. Without a folder, root gets a system-wide installation,
+ * and other users get one in their home folder. If `manager` is `user`, root gets one in its home folder too.
  */
 export const layoutFor = (
   folder: string | undefined,
@@ -47,7 +50,7 @@ export const layoutFor = (
       : join(folder ?? join(homedir(), HOME_FOLDERS[manager]), DEFAULT_FILE),
   );
 
-/** Returns the places for which the operator has named no other. */
+/** Returns the default paths of the data, the seal, the backup and the recovery folder. */
 export const defaultPlaces = ({ isSystem, folder }: Layout) => ({
   data: join(isSystem ? '/var/lib/lockholm' : folder, 'data'),
   seal: join(isSystem ? '/var/lib/lockholm-seal' : join(folder, 'seal'), 'seal'),
@@ -56,9 +59,11 @@ export const defaultPlaces = ({ isSystem, folder }: Layout) => ({
 });
 
 /**
- * Returns the settings that `lockholm init` wrote, if this user can read them and ./data is not another
- * server's. Only the program of their service finds them: a clone, or a project's copy, must not reach real
- * data by accident.
+ * Returns the path of the configuration file that `lockholm init` wrote. Returns undefined if this user
+ * cannot read it, or if ./data belongs to another server.
+ *
+ * The file is found only by the installation of Lockholm that the service runs. A Git clone, or a copy in a
+ * project, must not reach production data by accident.
  */
 export function findInstalledFile(): string | undefined {
   if (existsSync(join('data', 'VERSION'))) return undefined;
@@ -69,7 +74,7 @@ export function findInstalledFile(): string | undefined {
       const { unit } = filesBeside(place === SYSTEM_FILE ? place : path);
       if (isOwnFile(path) && programOf(unit) === realpathSync(LAUNCHER)) return path;
     } catch {
-      // A file is missing, or not for this user.
+      // A file is missing, or this user cannot read it.
     }
   }
   return undefined;

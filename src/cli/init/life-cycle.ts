@@ -1,4 +1,7 @@
-/** The contract between `lockholm init --as` and the code of each kind of machine (kinds.ts). */
+/**
+ * The interface between the common code of `lockholm init --as` (machine.ts) and the code for each kind of
+ * host (kinds.ts).
+ */
 import type { ListenAddress } from '../../server/settings/settings.ts';
 import { addBackupOptions } from '../machine/tenant/options.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
@@ -6,7 +9,7 @@ import { parsePath } from '../path-argument.ts';
 import type { HostPlan } from './machine-plan.ts';
 import type { Step } from './steps.ts';
 
-/** Adds the flags that are not answers, so that no file keeps them. */
+/** Adds the flags that apply to a single run. Unlike answers, they are never read from a file or stored. */
 export const addMachineOptions = optionGroup((command) =>
   addBackupOptions(
     command
@@ -22,15 +25,19 @@ export const addMachineOptions = optionGroup((command) =>
 
 export type MachineOptions = OptionsOf<typeof addMachineOptions>;
 
-/** One run of `init` on a machine. Every step can be repeated. */
+/** The work of one run of `init` on a host. Every step can be repeated. */
 export interface SetUp {
-  /** The address on which the machine will listen, if its settings do not say. */
+  /** The address on which the host will listen, if its settings have none. */
   readonly listen?: ListenAddress;
-  /** These write the settings and fill the data folder. The unit follows them. */
+  /**
+   * The steps that write the configuration file and fill the data folder, before the systemd unit is written.
+   */
   readonly beforeService: readonly Step[];
-  /** These apply the flags to a machine that is set up already. */
+  /** The steps that apply the flags to a host that is already set up. */
   readonly changes: readonly Step[];
-  /** Finishes after the service was started, if it could be. Returns the commands that the user runs next. */
+  /**
+   * Completes the setup after the attempt to start the service. Returns the commands that the user runs next.
+   */
   afterStart(isRunning: boolean): Promise<readonly string[]>;
   /** Advice that is printed last. */
   readonly notes: readonly string[];
@@ -39,6 +46,9 @@ export interface SetUp {
 export interface LifeCycle {
   /** The options that this kind takes, besides `--restore` and `--dry-run`. */
   readonly options: readonly (keyof MachineOptions)[];
-  /** Checks the options, and may ask for confirmation. It changes nothing. Rejects with Failure. */
+  /**
+   * Checks the options and returns the setup. It may ask for confirmation, but changes nothing. Rejects with
+   * Failure.
+   */
   prepare(plan: HostPlan, options: MachineOptions, isSetUp: boolean): Promise<SetUp>;
 }

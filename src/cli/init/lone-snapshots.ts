@@ -1,4 +1,7 @@
-/** The folder that `lockholm init` chooses for lone snapshots, so that one can be made before an upgrade. */
+/**
+ * Chooses the default folder for on-demand backups, so that the operator can make one before an upgrade
+ * without further setup.
+ */
 import { accessSync, constants } from 'node:fs';
 import { dirname } from 'node:path';
 import { existingPart, shareDisk } from '../../base/files/disks.ts';
@@ -8,8 +11,9 @@ import type { Settings } from '../../server/settings/settings.ts';
 const besideBackup = (backup: string): string => `${backup}-snapshots`;
 
 /**
- * Returns a folder beside the repository. Returns undefined if it could not be created, or not on the same
- * disk: a copy of all data must not land on a disk that the operator has not chosen for that.
+ * Returns a folder beside the backup repository. Returns undefined if the repository is in a bucket, or if
+ * the folder could not be created on the same disk. A copy of all data must not go to a disk that the
+ * operator has not chosen for backups.
  */
 export function chooseSnapshotFolder(backup: string): string | undefined {
   if (isBucketUrl(backup)) return undefined;
@@ -22,6 +26,9 @@ export function chooseSnapshotFolder(backup: string): string | undefined {
   }
 }
 
-/** Returns the folder for lone snapshots if `init` has chosen it. Any other may also hold foreign files. */
+/**
+ * Returns the folder for on-demand backups if `init` has chosen it. A folder that the operator has chosen may
+ * contain unrelated files.
+ */
 export const findChosenSnapshotFolder = ({ backup, onDemandBackups }: Settings): string | undefined =>
   backup !== null && onDemandBackups === besideBackup(backup) ? onDemandBackups : undefined;

@@ -1,4 +1,7 @@
-/** Turns the answers of `lockholm init --as` into the settings of a machine. Nothing here writes. */
+/**
+ * Converts the answers of `lockholm init --as` into the settings of a key, HSM or volume host. Nothing in
+ * this file changes the machine.
+ */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Document } from 'yaml';
@@ -22,7 +25,7 @@ export interface HostPlan extends MachinePlan {
   readonly answers: Answers;
 }
 
-/** The answers that describe a machine's servers, by the way in which it is admitted. */
+/** The answers that describe a host's servers, for each method of enrollment. */
 const SERVER_ANSWERS: Readonly<Record<MachineKind['admission'], readonly string[]>> = {
   code: ['server', 'address'],
   profile: ['profile', 'zones', 'address', 'provider', 'provider-law'],
@@ -37,14 +40,17 @@ export const answerKeys = ({ settings, admission }: MachineKind): readonly strin
   ...SERVER_ANSWERS[admission],
 ];
 
-/** Whether a machine of this kind has run on the folder. */
+/** Whether a host of this kind has used the data folder. */
 export const isFolderOf = ({ link }: MachineKind, data: string): boolean => existsSync(join(data, link.mark));
 
-/** Returns the path of a machine's pre-shared key. It stays with a seal that has a folder of its own. */
+/** Returns the path of a host's pre-shared key. If the seal has its own folder, the key is kept there. */
 export const keyFileOf = ({ kind, settings }: HostPlan): string =>
   kind.seal === 'with-copy' ? settings.keyHostKey : join(settings.data, `${kind.link.command}-key`);
 
-/** Returns the answers that lead to a machine's settings file, in either of its forms. Throws Failure. */
+/**
+ * Returns the answers that would produce a host's configuration file, which may be in the current or the
+ * earlier format. Throws Failure.
+ */
 export function answersInFile(config: string, kind: MachineKind): Answers {
   const { machines: _, 'key-host-allow': __, ...others } = readAnswers({ answers: config });
   const settings = writtenSettings({ settings: config });
@@ -59,7 +65,7 @@ export function answersInFile(config: string, kind: MachineKind): Answers {
   };
 }
 
-/** Throws Failure if an answer is missing or invalid. */
+/** Returns the plan for a host. Throws Failure if an answer is missing or invalid. */
 export function planMachine(name: KindName, layout: Layout, given: Answers): HostPlan {
   const kind = machineKinds[name];
   if (kind.admission === 'code' && given.server === undefined)
@@ -95,10 +101,13 @@ export function planMachine(name: KindName, layout: Layout, given: Answers): Hos
 }
 
 /**
- * Without `listen`, a machine with a profile uses its address towards the server, which may change.
+ * Returns the default answers for a host.
  *
- * Other machines listen on IPv6 only if an allowed server has an IPv6 address. Otherwise a server that
- * resolves the machine's name to both families could connect over IPv6, and the allowlist would refuse it.
+ * A host that enrolls with a profile gets no default for `listen`. It listens on the local address from which
+ * it reaches the server, and that address may change.
+ *
+ * Other hosts listen on IPv6 only if an allowed server has an IPv6 address. Otherwise a server that resolves
+ * the host's name to both families could connect over IPv6, and the allowlist would refuse it.
  */
 function defaultAnswers(kind: MachineKind, layout: Layout, { server }: Answers): Answers {
   const places = defaultPlaces(layout);

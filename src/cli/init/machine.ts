@@ -1,10 +1,11 @@
 /**
- * `lockholm init --as KIND` sets up a machine that works for a server, and `--restore` its replacement:
- * docs/deployment/hosts.md. Every kind has the user, the places and the unit of a server, so that commands
- * find it without flags.
+ * Implements `lockholm init --as KIND`, which sets up a key, HSM or volume host, and with `--restore`
+ * replaces a lost one: docs/deployment/hosts.md. A host uses the same user, paths and systemd unit name as a
+ * server, so that commands find it without flags.
  *
- * The recovery folder gets the settings, and the seal only if the declaration says so. It never gets the
- * pre-shared key: a restored copy would admit an intruder that was cut off in the meantime.
+ * The recovery folder gets a copy of the configuration file, and of the seal if the kind of host requires
+ * that. It never gets the pre-shared key, because restoring that key could give access back to an attacker
+ * whose access was revoked.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -44,7 +45,7 @@ import {
 } from './steps.ts';
 import { selectCommands, startCommand, systemctlLine } from './summary.ts';
 
-/** Sets a machine up, or continues an earlier run. Rejects with Failure. */
+/** Sets up a host, or continues an earlier run. Rejects with Failure. */
 export async function setUpMachine(name: KindName, given: Answers, options: MachineOptions): Promise<void> {
   const { restore, dryRun = false } = options;
   const plan = planFor(name, given, restore);
@@ -69,7 +70,10 @@ export async function setUpMachine(name: KindName, given: Answers, options: Mach
     print('\nNOT FIT FOR REAL DATA until this has a disk of its own: --recovery-folder.');
 }
 
-/** The answers of an earlier run, or of the lost machine, need not be repeated. Throws Failure. */
+/**
+ * Returns the plan for a host. The answers of an earlier run, or of the lost host, serve as defaults. Throws
+ * Failure.
+ */
 function planFor(name: KindName, given: Answers, restore: string | undefined): HostPlan {
   const kind = machineKinds[name];
   const other = Object.keys(given).find((key) => !answerKeys(kind).includes(key));
@@ -83,7 +87,10 @@ function planFor(name: KindName, given: Answers, restore: string | undefined): H
   return plan;
 }
 
-/** Settings that this machine still has are at least as new as their copy. */
+/**
+ * Returns the answers in this machine's configuration file, or else in `copy`. The machine's own file is
+ * preferred, because it is at least as new.
+ */
 function earlierAnswers(name: KindName, layout: Layout, copy: string | undefined): Answers {
   const kind = machineKinds[name];
   const isOwn = existsSync(layout.settings);
@@ -98,13 +105,14 @@ function earlierAnswers(name: KindName, layout: Layout, copy: string | undefined
   if (copy !== undefined) requireTrusted(config);
   const answers = answersInFile(config, kind);
   if (isOwn || kind.owner !== 'tenant') return answers;
-  // A tenant's new machine may have another home folder. Its zones decide which machine it replaces, so only
-  // the user may name them: the folder may lack the lost machine's copy, and have that of another.
+  // A tenant's new host may have another home folder, so the paths are dropped. The zones select the host
+  // that is replaced, so the user must give them: the recovery folder may have only another host's
+  // configuration.
   const { data: _data, seal: _seal, zones: _zones, ...others } = answers;
   return others;
 }
 
-/** A machine that has lost only one disk lacks some of these. */
+/** Returns the files of a complete host. A host that has lost one disk lacks some of them. */
 const neededFiles = (plan: HostPlan): readonly string[] => [
   plan.layout.settings,
   plan.layout.unit,

@@ -1,4 +1,7 @@
-/** Judges earlier settings by what they would do to a restore: server/settings/outdated.ts. */
+/**
+ * Determines how an outdated copy of the configuration file would affect a restore. The consequence for each
+ * setting is declared as described in server/settings/outdated.ts.
+ */
 import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Consequence } from '../../server/settings/outdated.ts';
@@ -19,7 +22,7 @@ export function findHarm(saved: Settings, present: Settings): Harm | undefined {
       key: isFormer ? 'machines' : key,
       consequence: typeof ifOutdated === 'string' ? ifOutdated : ifOutdated.judge(saved[name], present[name]),
     }));
-  // A host's list of servers is a part of `machines` that has no row.
+  // A host's list of servers is part of `machines`, and has no entry in `settingRows`.
   if (!isDeepStrictEqual(saved.servers.allow, present.servers.allow))
     changes.push({ key: 'machines', consequence: 'unsafe' });
   for (const consequence of ['fails', 'unsafe'] as const) {

@@ -1,4 +1,7 @@
-/** Turns the answers into settings, facts and rules. Nothing here writes. */
+/**
+ * Converts the answers of `lockholm init` into the plan for a new server: its settings, its declarations for
+ * the custody report, and the rules for its custodians. Nothing in this file changes the machine.
+ */
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { Document } from 'yaml';
@@ -23,13 +26,13 @@ import { readAsRestored } from './outdated-copy.ts';
 import { type Answers, machineQuestions, passedSettings, peopleIn, SEAL_NEEDS } from './questions.ts';
 import { consoleSettings, planSignIn, type SignInPlan } from './sign-in.ts';
 
-/** A server on this machine, or the kind of machine that the setting `as` names. */
+/** An installation on this machine: a server, or the kind of host that the setting `as` names. */
 export interface Site {
   readonly layout: Layout;
   readonly settings: Settings;
 }
 
-/** What the plans of a server and of another machine have in common. */
+/** The part of a plan that servers and hosts have in common. */
 export interface MachinePlan extends Site {
   readonly settingsText: string;
   readonly recovery: string;
@@ -40,12 +43,12 @@ export interface Plan extends MachinePlan {
   readonly url: URL;
   readonly backup: string;
   readonly sealNeeds: (typeof SEAL_NEEDS)[number];
-  /** The number of the company's own account, if it has one beside the first. */
+  /** The ID of the company's own account, unless the company uses the first account. */
   readonly company: string | undefined;
   readonly signIn: SignInPlan | undefined;
 }
 
-/** Throws Failure if the answers contradict each other. */
+/** Returns the plan for a new server. Throws Failure if the answers contradict each other. */
 export function planServer(answers: Answers): Plan {
   const layout = layoutFor(answers.folder);
   const url = new URL(assertDefined(answers['public-url'], 'address'));
@@ -63,7 +66,7 @@ export function planServer(answers: Answers): Plan {
     throw new Failure('Give --account or --sign-in-account, but not both.', EXIT_USAGE);
   const company = account === FIRST_ACCOUNT ? undefined : account;
   const opensConsole = 'sign-in' in answers && !('console-listen' in answers);
-  // A lone snapshot needs no approval, and keeps deleted keys for longer than custodians may have agreed.
+  // An on-demand backup needs no approval, and keeps deleted keys for longer than custodians may have agreed.
   const snapshots =
     'custodians' in answers || 'store' in answers
       ? undefined
@@ -116,7 +119,7 @@ function listenFor({ hostname: host, port }: URL, { settings }: Layout): string 
   return `${isLoopback(host.replace(/^\[|\]$/g, '')) ? host : every}:${port || 443}`;
 }
 
-/** Declares what `lockholm custody declare` would with the same options. */
+/** Adds the declarations that `lockholm custody declare` would add with the same options. */
 function declareSetUp(file: DeclarationsFile, answers: Answers, company: string | undefined): void {
   const { root, law, provider, 'provider-law': providerLaw } = answers;
   const selfHosted = answers['self-hosted'] === 'yes' ? [FIRST_ACCOUNT, company ?? []].flat().join() : 'no';
@@ -124,24 +127,27 @@ function declareSetUp(file: DeclarationsFile, answers: Answers, company: string 
   declareAnswers(file, { root, law, provider, providerLaw, selfHosted, sealService }, contextOf(answers));
 }
 
-/** Declares who runs the identity provider, because that party can get a token for any colleague. */
+/** Declares who operates the identity provider, because that party can get a token for any user. */
 export function declareIssuer(file: DeclarationsFile, answers: Answers): void {
   const { 'sign-in': url, 'sign-in-operator': operator = '', 'sign-in-law': given } = answers;
   if (url === undefined) return;
-  // The same company may rent out the machine, and must keep the laws that it has as such.
+  // The same company may also be the hosting provider, and must keep the jurisdictions declared for that.
   const laws = given && [given, ...lawsOf(operator, file.facts)].join();
   declareAnswers(file, { issuer: `${url}=${operator}`, law: laws && `${url}=${laws}` }, contextOf(answers));
 }
 
 const contextOf = ({ store }: Answers) => ({
-  // Nodes share their facts, so they cannot name one machine.
+  // Cluster nodes share their declarations, so those cannot name a single machine.
   host: store === undefined ? hostname() : THIS,
   known: new DeclaredNames(),
   by: process.env.SUDO_USER ?? processUser(),
   at: new Date().toISOString().slice(0, 10),
 });
 
-/** Every action gets a rule, since one without is closed. `rules` must need as much as any other. */
+/**
+ * Returns the custodians' rules. Every action gets a rule, because an action without one is refused. Changing
+ * the rules needs at least as many approvals as any other action.
+ */
 function rulesOf(answers: Answers): Rules {
   const withRoles = (list: string | undefined, ...roles: readonly string[]) =>
     peopleIn(list).map(({ name, sshKey }) => ({ name, roles, sshKey }));

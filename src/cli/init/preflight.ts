@@ -1,4 +1,7 @@
-/** Refuses a plan that would fail halfway, or replace anything, before the first file is written. */
+/**
+ * The checks that `lockholm init` runs before it writes the first file. They refuse a plan that would fail
+ * halfway or overwrite anything.
+ */
 import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -67,8 +70,8 @@ export function requireSameAnswers({ layout, settings, rules }: MachinePlan): vo
 }
 
 /**
- * Rejects if the plan would fail, but asks no key host or identity provider. A dry run writes no probe to a
- * bucket.
+ * Rejects if the plan would fail. It contacts no key host or identity provider, and a dry run writes no test
+ * object to a bucket.
  */
 export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   const { layout, settings } = plan;
@@ -78,7 +81,7 @@ export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   checkSite(plan);
   checkCertificate(plan);
   await requireFreePorts(plan);
-  // An earlier run has written this file before it began to fill the database.
+  // If this file exists, an earlier run may have begun to fill the database.
   const precedesData = settings.keyHost === null ? settings.seal : join(plan.recovery, SETTINGS_COPY);
   if (settings.store !== null && !existsSync(precedesData))
     await requireNewDatabase(settings.store, settings);
@@ -99,7 +102,10 @@ export async function checkKeyHost({ settings }: Site): Promise<void> {
   }
 }
 
-/** Throws Failure unless each folder is apart from the others, and the seal's copy is in a safe place. */
+/**
+ * Throws Failure if one folder of the plan is inside another, or if the recovery folder is an unsafe place
+ * for the seal's copy.
+ */
 export function checkPlaces({ layout, settings, recovery }: MachinePlan): void {
   const onDemandBackups = findChosenSnapshotFolder(settings) ?? null;
   const folders = [...writtenFolders({ ...settings, onDemandBackups }), recovery];
@@ -110,7 +116,8 @@ export function checkPlaces({ layout, settings, recovery }: MachinePlan): void {
         `${inner} is within ${folder}. Data, seal, backup and recovery each need a folder of their own.`,
       );
   }
-  // The service has temporary folders of its own, so its custody report would take the copy to be away.
+  // The service has private temporary folders, so its custody report would wrongly treat the seal's copy as
+  // offline.
   if (layout.isSystem && ['/tmp', '/var/tmp'].some((folder) => isWithin(recovery, folder)))
     throw refusal(`${recovery} is temporary. Give --recovery-folder on a removable disk.`);
   if (copiesSeal(settings)) checkPlaceOfCopy(settings, recovery);
@@ -121,7 +128,8 @@ function checkPlaceOfCopy(settings: Settings, recovery: string): void {
   const { seal } = settings;
   if (isInMemory(seal) && isInMemory(recovery))
     throw refusal('A reboot would erase both the seal and its copy. Give --recovery-folder on a disk.');
-  // Such a copy undoes the seal's own disk, and usually means that the removable one is not mounted.
+  // A copy on the data's disk defeats the purpose of a separate disk for the seal. It usually means that the
+  // removable disk is not mounted.
   for (const one of [{ ...settings, backup: null }, settings]) {
     const folder = findDataBeside(recovery, one);
     if (folder !== undefined && findDataBeside(seal, one) === undefined)
@@ -133,8 +141,8 @@ function checkPlaceOfCopy(settings: Settings, recovery: string): void {
 }
 
 /**
- * Throws Failure if a file of the plan exists, or if one of its folders has other files. An adopted machine
- * has its data and its seal already.
+ * Throws Failure if a file of the plan exists, or if one of its folders has other files. `isAdopted` is set
+ * for a host that has run before, and so already has its data and its seal.
  */
 export function requireUnused({ layout, settings, recovery }: MachinePlan, isAdopted = false): void {
   const { data, backup, keyHost, keyHostKey } = settings;
@@ -166,7 +174,7 @@ function requireWritable(folder: string): void {
   }
 }
 
-/** The sandbox of packaging/lockholm.service hides these. */
+/** The folders that the sandbox of packaging/lockholm.service hides from the service. */
 const HIDDEN = ['/home', '/root', '/run/user', '/tmp', '/var/tmp', '/dev'];
 const NO_USER = { uid: 65_534, gid: 65_534 };
 
@@ -204,7 +212,7 @@ export function checkSite(site: Site): void {
 
 /** Rejects with Failure unless the server could listen on each address in its settings. */
 export async function requireFreePorts({ settings }: Site): Promise<void> {
-  // All stay open until the end, so that two settings with one port fail too.
+  // All listeners stay open until the end, so that two settings with the same port fail too.
   await using listeners = new AsyncDisposableStack();
   const ofServer = {
     'admin-listen': settings.adminListen,

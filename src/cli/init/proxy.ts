@@ -49,8 +49,8 @@ export function withEnvironmentProxies(given: Answers): Answers {
 }
 
 /**
- * Returns the hosts that a server without a proxy has reached directly so far. A proxy that is added for SSO
- * must not change their route.
+ * Returns the hosts to which a server without a proxy connects directly. They must bypass a proxy that is
+ * added only for SSO.
  */
 export function directHosts(settings: Settings): readonly string[] {
   const { backupEndpoint, objectsEndpoint, witnesses, webIdentityIssuers, signIn } = settings;

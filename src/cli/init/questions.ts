@@ -1,4 +1,7 @@
-/** The questions of `lockholm init`. Each is also a flag, and a key of the file of answers. */
+/**
+ * The questions of `lockholm init`. Each one can be answered at a prompt, with a flag, or in the `--answers`
+ * file.
+ */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -28,11 +31,14 @@ export interface Question {
   readonly text: string;
   /** Set for a setting that `machines` has replaced, which the help leaves out. */
   readonly isFormer?: boolean;
-  /** Set if only a server with several operators or with customers needs it. The help lists it last. */
+  /**
+   * Set if only a server with several operators or with customers needs the answer. The help lists such
+   * questions last.
+   */
   readonly isForProviders?: true;
   /** Validates an answer, and resolves its paths against `folder`. Throws if it is invalid. */
   readonly parse: (answer: string, folder: string) => string;
-  /** Whether it is asked after these answers. By default it is. */
+  /** Returns whether the question applies, given the earlier answers. By default it does. */
   readonly applies?: (earlier: Answers) => boolean;
   /** The default, which may be empty. Without one, a question that applies must be answered. */
   readonly fallback?: (earlier: Answers) => string;
@@ -93,8 +99,8 @@ function questionFor({
 }
 
 /**
- * The settings that `init` passes on. `--dev` is for tests, `--init` is not applied under custodians,
- * and `--as` is an option of its own.
+ * The settings that `init` accepts and writes to the configuration file. `--dev` is excluded because it is
+ * for tests, `--init` because it is not applied under custodians, and `--as` because it is a separate option.
  */
 export const passedSettings = [...settingRows, { ...machinesRow, parse: String }].filter(
   ({ key, takes }) => takes && key !== 'init' && key !== 'as',
@@ -103,7 +109,7 @@ export const passedSettings = [...settingRows, { ...machinesRow, parse: String }
 const setting = (key: string, changes: Partial<Question>): readonly Question[] =>
   passedSettings.filter((row) => row.key === key).map((row) => ({ ...questionFor(row), ...changes }));
 
-/** What a start of the server can wait for. */
+/** The values of `--seal-needs`: what is needed to unseal the server at each start. */
 export const SEAL_NEEDS = ['nothing', 'people', 'machine'] as const;
 
 const never = () => false;
@@ -152,7 +158,10 @@ export const machineQuestions: readonly Question[] = [
 
 const hasSignIn = (answers: Answers) => 'sign-in' in answers;
 
-/** The setting holds the certificate itself. That form is taken too, so that answers can be repeated. */
+/**
+ * Returns the certificate in a file as base64 DER, which is what the setting stores. That form is accepted as
+ * an answer too, so that printed answers can be repeated.
+ */
 function certificateIn(answer: string, folder: string): string {
   const isInline = answer.startsWith('MII') && answer.length > 255;
   const bytes = isInline ? Buffer.from(answer, 'base64') : readFileSync(resolve(folder, answer));
@@ -163,7 +172,7 @@ function certificateIn(answer: string, folder: string): string {
   }
 }
 
-/** A server that is set up already can still get these answers. */
+/** The questions about SSO. They can also be answered for a server that is already set up. */
 export const signInQuestions: readonly Question[] = [
   ...setting('sign-in', {
     text: 'the issuer URL of your identity provider, for single sign-on (OIDC)',
@@ -216,7 +225,7 @@ export const signInQuestions: readonly Question[] = [
   },
 ];
 
-/** In the order in which they are asked. */
+/** All questions, in the order in which they are asked. */
 export const questions: readonly Question[] = [
   {
     key: 'folder',
@@ -317,7 +326,7 @@ export const questions: readonly Question[] = [
     isForProviders: true,
     ...yesOrNo,
     text: 'whether the server is for your own data, rather than for customers',
-    // Legal orders are about the data of others.
+    // A server that accepts legal orders stores its customers' data.
     fallback: (answers) => (allowsOrders(answers) ? 'no' : 'yes'),
   },
   {
@@ -369,7 +378,7 @@ export const questions: readonly Question[] = [
   },
 ];
 
-/** The other settings can be given, but are never asked for. */
+/** The remaining settings, which can be given but are never prompted for. */
 export const unaskedSettings: readonly Question[] = passedSettings
   .filter(({ key }) => questions.every((question) => question.key !== key))
   .map((row) => ({ ...questionFor(row), applies: never }));

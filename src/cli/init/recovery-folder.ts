@@ -1,7 +1,10 @@
 /**
- * The files that a replacement machine needs besides the backup: the seal, the settings, and every
- * certificate, key and password that the settings name. `lockholm init` copies them to the recovery folder,
- * `lockholm doctor` compares the copies, and `lockholm init --restore` puts them back.
+ * Lists the files of the recovery folder, which is kept offline and has everything that a replacement machine
+ * needs besides the backup: the seal (the file that protects the root key), the configuration file, and every
+ * certificate, key and password that the configuration names.
+ *
+ * `lockholm init` copies these files to the folder, `lockholm doctor` compares the copies, and `lockholm init
+ * --restore` puts them back.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,8 +20,8 @@ export const SEAL_COPY = 'seal';
 export const SETTINGS_COPY = DEFAULT_FILE;
 
 /**
- * Returns the name of the copy of a machine's settings. A tenant's machines can share one recovery folder,
- * and no two of them have the same zones. Other machines have no zones.
+ * Returns the file name for the copy of a machine's configuration. A tenant's HSM hosts can share one
+ * recovery folder, so their file names include their zones, which are unique. Other machines have no zones.
  */
 export const settingsCopyFor = (zones: readonly string[] | null): string =>
   zones?.length ? `lockholm-${zones.toSorted().join('+')}.yaml` : SETTINGS_COPY;
@@ -30,14 +33,20 @@ export const findSettingsCopy = (folder: string): string | undefined =>
     : namesIn(folder).find((name) => /^lockholm-.+\.yaml$/.test(name));
 
 export interface NamedFile {
-  /** The name of its copy in the recovery folder. It follows the setting, so that the file may move. */
+  /**
+   * The file name in the recovery folder. It is derived from the setting, so it stays the same if the file
+   * moves.
+   */
   readonly copy: string;
   readonly path: string;
-  /** The setting that has the path, unless that is a list. */
+  /** The setting that names the file. It is absent if that setting is a list. */
   readonly setting?: keyof Settings;
 }
 
-/** Throws Failure. A restore writes the files that the settings name, and runs their program for the seal. */
+/**
+ * Throws Failure if another user can change the configuration file. A restore writes the files that it names,
+ * and runs its `seal-command`.
+ */
 export function requireTrusted(config: string): void {
   const part = findUntrustedPart(config);
   if (part === undefined) return;

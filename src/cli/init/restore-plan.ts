@@ -1,4 +1,8 @@
-/** Works out what `lockholm init --restore` has to do on this machine. Nothing here writes. */
+/**
+ * Plans `lockholm init --restore` for a server. `draftRestore` only reads the recovery folder and the flags,
+ * so that the operator can review an untrusted folder. `planRestore` then inspects this machine, its database
+ * and its buckets. Nothing in this file changes them.
+ */
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { storePath } from '../../base/files/data-files.ts';
@@ -30,18 +34,24 @@ import {
 } from './recovery-folder.ts';
 import { namesIn } from './service.ts';
 
-/** What the recovery folder and the flags say, before anything that they name is run or contacted. */
+/**
+ * The configuration from the recovery folder and the flags, before anything that it names is run or
+ * contacted.
+ */
 export interface RestoreDraft extends Site {
   readonly recovery: string;
   /** The file from which the settings were read. */
   readonly config: string;
   /** The copy of a repository that is restored. If it is set, `backup` is the place of a new repository. */
   readonly copy: string | undefined;
-  /** The settings that differ from their file, by key. */
+  /** The settings that must be changed in the configuration file, by key. */
   readonly changes: Readonly<Record<string, string>>;
-  /** The keys that codes fetch before the restore. They take the place of their copies. */
+  /**
+   * The hosts to enroll before the restore. Their new pre-shared keys are used instead of the copies in the
+   * recovery folder.
+   */
   readonly admissions: readonly Admission[];
-  /** The named files that this machine lacks. */
+  /** The files that the settings name, and that this machine lacks. */
   readonly missingFiles: readonly NamedFile[];
   /**
    * Like `settings`, but with the copies in the recovery folder in place of the files that this machine
@@ -53,8 +63,8 @@ export interface RestoreDraft extends Site {
 export interface RestorePlan extends RestoreDraft {
   readonly backup: string;
   /**
-   * `backup`: the data must be restored. `restored`: an earlier run has done that. `survived`: it was not
-   * lost.
+   * The state of the data. With `backup`, it must be restored. With `restored`, an earlier run has restored
+   * it. With `survived`, a server has already run on it.
    */
   readonly source: 'backup' | 'restored' | 'survived';
 }
@@ -72,7 +82,7 @@ export function draftRestore(
   const recovery = resolve(path);
   const other = Object.keys(given).find((key) => passedSettings.every((row) => row.key !== key));
   if (other !== undefined) throw refusal(`--restore takes only settings, and --${other} is not one.`);
-  // Settings that this machine still has are at least as new as their copy.
+  // This machine's own configuration file is preferred, because it is at least as new as the copy.
   const config = existsSync(layout.settings) ? layout.settings : join(recovery, SETTINGS_COPY);
   if (!existsSync(config))
     throw refusal(
@@ -97,7 +107,8 @@ export function draftRestore(
     changes.data = join(settings.data, 'data');
     settings = load();
   }
-  // The folder that `init` chose follows the backup, because its disk may be lost.
+  // If `init` chose the folder for on-demand backups and it is gone, choose one beside the current
+  // repository.
   const chosen = findChosenSnapshotFolder(loadWithChanges(config, dirname(layout.settings), {}));
   if (chosen !== undefined && chosen === settings.onDemandBackups && !existsSync(chosen)) {
     const folder = (settings.backup && chooseSnapshotFolder(settings.backup)) ?? '';
@@ -151,7 +162,10 @@ function withCopies(settings: Settings, recovery: string, missing: readonly Name
   return { ...settings, ...Object.fromEntries(paths) };
 }
 
-/** The restore writes these files, and gives them to the service itself. */
+/**
+ * Returns the settings without these files. They need no access check, because the restore writes them and
+ * sets their owner.
+ */
 const withoutFiles = (settings: Settings, files: readonly NamedFile[]): Settings => ({
   ...settings,
   ...Object.fromEntries(files.flatMap(({ setting }) => (setting ? [[setting, null]] : []))),
@@ -168,7 +182,10 @@ async function requireBackup({ backup }: Settings, copy: string | undefined): Pr
   return backup;
 }
 
-/** The place may have the empty repository that an interrupted run has created, and nothing else. */
+/**
+ * Rejects with Failure unless the location of the backup is empty, or has only the empty repository of an
+ * interrupted run.
+ */
 async function requireUnusedRepository(settings: Settings, backup: string): Promise<void> {
   const isUsed = (name: string) => name !== IDENTITY_FILE && !/^(?:partial$|probe\/)/.test(name);
   const used = refusal(

@@ -1,9 +1,10 @@
 /**
- * `lockholm init --restore` sets up the replacement of a lost machine: docs/operations/disaster-recovery.md.
+ * Implements `lockholm init --restore`, which sets up the replacement of a lost server from its recovery
+ * folder and its backup: docs/operations/disaster-recovery.md.
  *
- * The data comes first. Restoring it proves that the seal and the backup belong together, and it appears
- * under its name only when it is complete, so bad input leaves nothing behind. Each later step can be
- * repeated, and the unit is the last, so no service starts a half-made server.
+ * The data is restored first, which proves that the seal matches the backup. The data folder gets its final
+ * name only when it is complete, so bad input leaves nothing behind. Each later step can be repeated. The
+ * systemd unit is written last, so that systemd cannot start an incomplete server.
  */
 
 import { existsSync } from 'node:fs';
@@ -58,7 +59,7 @@ export interface RestoreOptions {
   readonly isDryRun: boolean;
   /** Milliseconds since the epoch. Default: the newest point. */
   readonly at: number | undefined;
-  /** A run of a pulled copy, which is restored in place of the server's repository, and only read. */
+  /** The path of an off-site backup. It is restored instead of the server's repository, and is only read. */
   readonly copy: string | undefined;
   readonly codes: Codes;
   readonly findShares: FindShares;
@@ -81,7 +82,10 @@ export const checkOfSeal = (settings: Settings, findShares: FindShares): SealChe
   checkPoint: async (point) => void (await checkSealOpens(settings, point, findShares)),
 });
 
-/** Rejects with an error for the operator. Invalid input changes nothing, but may use up machine codes. */
+/**
+ * Restores a server, and prints the next steps. Rejects with an error for the operator. Invalid input changes
+ * nothing, but may use up the codes of `--machine`.
+ */
 export async function restoreServer(
   recovery: string,
   given: Answers,
@@ -101,7 +105,7 @@ export async function restoreServer(
   const earlier = await readPendingRestore(settings.data);
   if (source !== 'backup' && options.at !== undefined && !isRestoredTo(earlier, options.at))
     throw new Failure(`${place} has data, so --at cannot apply. Nothing was changed.`, EXIT_USAGE);
-  // The earlier run may have restored the intruder's repository, or another run of the copy.
+  // The earlier run may have restored a repository that an attacker controlled, or another off-site backup.
   if (earlier !== undefined && plan.copy !== undefined && earlier.path !== plan.copy)
     throw new Failure(`${place} has data, so --from cannot apply. Nothing was changed.`, EXIT_USAGE);
   if (earlier !== undefined)
@@ -129,7 +133,10 @@ export function refuseSharesForKeyHost({ keyHost }: Settings, { shareFiles }: Re
   if (shareFiles.length > 0 && keyHost !== null) throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);
 }
 
-/** An expired certificate does not stop the restore, because the data must be recoverable without a CA. */
+/**
+ * Reports expired or invalid certificates, and sets the exit code 3. They do not stop the restore, because
+ * the data must be recoverable without a CA.
+ */
 function reportUnusableCertificates({ layout, settings, readable }: RestorePlan): void {
   const lines = describeUnusableCertificates(settings, readable);
   if (lines.length === 0) return;
@@ -178,7 +185,7 @@ export async function restoreData(
       objectBucket: contentBucketOf(readable),
       database: postgres?.database,
       needsNewest: at === undefined,
-      // A point in a bucket could not have been read with another seal.
+      // A repository in a bucket is encrypted, so opening it has already checked the seal.
       ...(!client && { checkSeal: seal.checkPoint }),
       progress: (bytes) => line.show(`${readableSize(bytes)} read`),
     }),
@@ -236,7 +243,9 @@ async function writeSettings(plan: RestorePlan): Promise<void> {
   await prepareFolders(plan);
 }
 
-/** A file that has survived is kept, because it may be newer than its copy. */
+/**
+ * Installs a file from the recovery folder. An existing file is kept, because it may be newer than its copy.
+ */
 async function putBack(plan: RestorePlan, copy: string, path: string): Promise<void> {
   if (!existsSync(path)) await ensureFile(path, await readFile(join(plan.recovery, copy)), PRIVATE);
   await makePrivate(path, PRIVATE, findServiceUser(plan));

@@ -1,21 +1,26 @@
 /**
- * The units that check a server every week: docs/deployment/production-setup.md#the-weekly-checks.
+ * Generates the systemd units that check a server every week:
+ * docs/deployment/production-setup.md#the-weekly-checks.
  *
- * They do not read the backup, because the scrub does. Nor do they run a drill: it would use the server's own
- * seal, and only a drill with the copy in the safe proves anything about that copy. `doctor` says when one is
- * due.
+ * The checks do not read the backup, because the scrub does that. They run no restore drill either: it would
+ * use the server's own seal, and so would not test the copy in the recovery folder. `doctor` reports when a
+ * drill is due.
  */
 import { quoteForShell } from '../output.ts';
 import { CHECKS, type Layout } from './layout.ts';
 import type { Site } from './plan.ts';
 import { unitCommand, unitText } from './service.ts';
 
-/** These lines of the server's unit say what it runs. The others give its user and its sandbox. */
+/**
+ * Matches the lines of the server's unit that define what it runs. The other lines define its user and its
+ * sandbox.
+ */
 const OF_SERVER = /^(?:#|$|Type=|Exec|Restart|Timeout|LimitNOFILE=|AmbientCapabilities=)/;
 
 /**
- * Returns the service. It reads files that the front can write, so it has only the rights of the server, and
- * parses the log in the kernel's sandbox. With `isAnotherNode`, it expects no record of a drill.
+ * Returns the unit that runs the checks. They read files that the API process can write, so they have only
+ * the server's permissions, and parse the audit log in the kernel's sandbox. With `isAnotherNode`, they
+ * expect no record of a restore drill.
  */
 export function checkUnitText(site: Site, isAnotherNode = false): string {
   const lines = unitText(site).split('\n');

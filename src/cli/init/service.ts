@@ -1,4 +1,7 @@
-/** The service of a new server or machine: its user, its folders, its unit and its monitoring. */
+/**
+ * Sets up the systemd service of a server or host: its user, its folders, its unit file and its Prometheus
+ * configuration.
+ */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -20,8 +23,8 @@ export const ADD_USER =
   'useradd --system --user-group --home-dir /var/lib/lockholm --shell /usr/sbin/nologin lockholm';
 
 /**
- * Returns the user of a system service. Returns undefined before it is created, and for the service of a
- * user.
+ * Returns the user of a system-wide service. Returns undefined if that user does not exist yet, or if the
+ * installation is for one user.
  */
 export function findServiceUser({
   layout,
@@ -43,15 +46,17 @@ export function addServiceUser(site: Site): void {
 export const sealOrKey = ({ seal, keyHost, keyHostKey }: Settings): string =>
   keyHost === null ? seal : keyHostKey;
 
-/** Returns the declaration of a machine, or undefined for a server. */
+/** Returns the description of this kind of host, or undefined for a server. */
 export const kindOf = ({ as }: Settings): MachineKind | undefined =>
   as === 'server' ? undefined : machineKinds[as];
 
-/** Whether the recovery folder has a copy of the seal, unless a key host has that seal. */
+/**
+ * Whether this machine's recovery folder gets a copy of the seal. That of a server with a key host does not.
+ */
 export const copiesSeal = (settings: Settings): boolean =>
   settings.keyHost === null && (kindOf(settings)?.seal ?? 'with-copy') === 'with-copy';
 
-/** A seal without a copy may be in the data folder. */
+/** Returns the folder of the seal, unless there is no seal, or it has no copy and is in the data folder. */
 function sealFolders(settings: Settings): readonly string[] {
   const folder = dirname(sealOrKey(settings));
   const seal = kindOf(settings)?.seal;
@@ -69,8 +74,8 @@ export const writtenFolders = (settings: Settings): readonly string[] =>
   ].flatMap((path) => (path === null || isBucketUrl(path) ? [] : path));
 
 /**
- * Gives the service the files that exist already. Root may have restored them, and a disk that has survived
- * has the user id of the lost machine. Throws Failure.
+ * Makes the service's user the owner of the existing files. Root may have restored them, and files on a
+ * surviving disk have the user id from the lost machine. Throws Failure.
  */
 export function giveToService(site: Site): void {
   const user = findServiceUser(site);
@@ -93,23 +98,29 @@ export function giveToService(site: Site): void {
   if (status !== 0) throw new Failure(stderr.trim().split('\n')[0] ?? 'chown failed.');
 }
 
-/** Returns the names in a folder, without the one that every mounted disk has. */
+/** Returns the names in a folder except `lost+found`, or an empty list if the folder does not exist. */
 export const namesIn = (folder: string): readonly string[] =>
   existsSync(folder) ? readdirSync(folder).filter((name) => name !== 'lost+found') : [];
 
-/** `ProtectSystem=full` makes these read-only: systemd.exec(5). */
+/** Whether `ProtectSystem=full` makes this path read-only: systemd.exec(5). */
 const isSystemFolder = (path: string): boolean => /^\/(?:usr|boot|efi|etc)(?:\/|$)/.test(path);
 
-/** systemd.syntax(7), "Quoting", and systemd.unit(5), "Specifiers". */
+/** Quotes a value for a unit file: systemd.syntax(7), "Quoting", and systemd.unit(5), "Specifiers". */
 const quote = (path: string): string =>
   /^[\w/.-]+$/.test(path) ? path : JSON.stringify(path).replaceAll('%', '%%');
 const quoteArgument = (path: string): string => quote(path).split('$').join('$$');
 
-/** A user's service manager cannot switch users, and on many systems cannot build a sandbox. */
+/**
+ * Matches the lines that a user's unit keeps. A user's service manager cannot switch users, and on many
+ * systems cannot create a sandbox.
+ */
 const FOR_USERS =
   /^(?:\[|Description|Documentation|Type|Exec|Restart|Timeout|UMask|Limit|MemorySwapMax|NoNewPrivileges|WantedBy)/;
 
-/** A service must find the profile that the user has tried. None of these variables has a secret. */
+/**
+ * The variables that are copied into the unit, so that the service finds the same AWS profile as the user.
+ * None of them contains a secret.
+ */
 const PROFILE_FILES = ['AWS_CONFIG_FILE', 'AWS_SHARED_CREDENTIALS_FILE', 'AWS_CA_BUNDLE'];
 
 const profileLines = (): readonly string[] =>
@@ -122,7 +133,7 @@ const guideUrl = (page: string): string => quote(`file://${encodeURI(join(progra
 
 /** Returns the values in which a machine's unit differs from a server's. Null removes a line. */
 function machineValues({ title, unit, admission }: MachineKind, serve: string) {
-  // A machine that its account has given up exits with 2.
+  // A host exits with code 2 after its account has marked it as lost.
   const ofProfile = admission === 'profile' ? ['RestartPreventExitStatus=2', ...profileLines()] : [];
   return {
     Description: `Lockholm ${title}`,
@@ -132,7 +143,9 @@ function machineValues({ title, unit, admission }: MachineKind, serve: string) {
   };
 }
 
-/** Returns the command line of a unit that runs `lockholm` with these words on the settings. */
+/**
+ * Returns the command line with which a unit runs `lockholm` with these arguments and the configuration file.
+ */
 export const unitCommand = ({ settings }: Site['layout'], words: string): string =>
   `${quote(LAUNCHER)} ${words} --config ${quoteArgument(settings)}`;
 
@@ -175,7 +188,8 @@ export function unitText({ layout, settings }: Site): string {
 }
 
 /**
- * Returns the commands that let a system service write to those of its folders that are still closed to it.
+ * Returns the commands that give a system-wide service write access to those of its folders that it cannot
+ * write to yet.
  */
 export function commandsForNewFolders({ layout, settings }: Site): readonly string[] {
   if (!layout.isSystem || !existsSync(layout.unit)) return [];

@@ -1,8 +1,9 @@
 /**
- * The part of `lockholm init` that lets people sign in: docs/deployment/production-setup.md.
+ * Sets up single sign-on (SSO) for `lockholm init`: docs/deployment/production-setup.md.
  *
- * It registers the provider and creates the first role through IAM's public API, with a key of the account.
- * An operation of the operator could do the same, but under custodians it would be a way into any account.
+ * It registers the identity provider and creates the first role through the public IAM API, with an access
+ * key of the account. There is no operator API for this on purpose, because it would let an operator enter
+ * any account without the approval of custodians.
  */
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
@@ -34,7 +35,7 @@ export const FIRST_ROLE = 'administrators';
 export interface SignInPlan extends SignInProvider {
   /** The trust policy of the first role, as JSON. */
   readonly trust: string;
-  /** Whether it replaces another one of that role. */
+  /** Whether `trust` may replace a different trust policy of an existing role. */
   readonly replacesTrust: boolean;
   readonly administrators: readonly Administrator[];
 }
@@ -55,7 +56,10 @@ const ENTRA_HOSTS = [
 ];
 const isEntra = (issuer: string): boolean => ENTRA_HOSTS.includes(new URL(issuer).hostname);
 
-/** Returns undefined if the settings have no sign-in. Throws Failure for administrators that are invalid. */
+/**
+ * Returns the plan for SSO, or undefined if the settings have none. Throws Failure if `--administrators` or a
+ * claim is invalid.
+ */
 export function planSignIn(settings: Settings, answers: Answers): SignInPlan | undefined {
   const { signIn: issuer, signInClient, signInAccount: account, signInClaim } = settings;
   if (issuer === null) return undefined;
@@ -85,7 +89,10 @@ export function planSignIn(settings: Settings, answers: Answers): SignInPlan | u
   }
 }
 
-/** Without the prefix `group:` or `user:`, an entry with an @ is a user. Throws Error for an empty name. */
+/**
+ * Parses an entry of `--administrators`. Without the prefix `group:` or `user:`, an entry with an @ is a
+ * user. Throws Error for an empty name.
+ */
 function parseAdministrator(entry: string, claims: Record<Administrator['kind'], string>): Administrator {
   const given = (['group', 'user'] as const).find((kind) => entry.startsWith(`${kind}:`));
   const kind = given ?? (entry.includes('@') ? 'user' : 'group');
@@ -107,7 +114,10 @@ export function showAdministrators({ administrators, issuer }: SignInPlan): void
   print('');
 }
 
-/** Registers the provider and creates the first role. It can be repeated, and replaces nothing unasked. */
+/**
+ * Registers the identity provider and creates the first role. It can be repeated, and replaces a trust policy
+ * only if `replacesTrust` is set.
+ */
 export async function createFirstRole(api: ApiClient, plan: SignInPlan): Promise<void> {
   await registerProvider(api, plan);
   const RoleName = FIRST_ROLE;
@@ -133,11 +143,14 @@ const otherTrust = (present: string): Failure =>
       'To replace it with one that trusts exactly the names in --administrators, add --replace-trust yes.',
   );
 
-/** IAM returns a trust policy in its normal form, and not as it was sent. */
+/** Compares two policies in their normal form, because IAM does not return a trust policy as it was sent. */
 const isSamePolicy = (one: string, other: string): boolean =>
   isDeepStrictEqual(normalisePolicy(JSON.parse(one)), normalisePolicy(JSON.parse(other)));
 
-/** The ARN names the account, so a key of another account fails here, before it has created a role. */
+/**
+ * Registers the identity provider unless it exists. Its ARN contains the account ID, so another account's
+ * access key is detected here, before a role is created.
+ */
 async function registerProvider(api: ApiClient, plan: SignInPlan): Promise<void> {
   const OpenIDConnectProviderArn = signInProviderArn(plan);
   if (await api.iam('GetOpenIDConnectProvider', { OpenIDConnectProviderArn }).catch(ifMissing)) {
@@ -164,8 +177,8 @@ function ifMissing(error: unknown): undefined {
 }
 
 /**
- * Returns the settings with which colleagues reach the console, if the server is at `url` and listens on
- * `listen`. They are empty if the default serves, or if a proxy decides the address.
+ * Returns the settings that open the console to remote users, for a server that has the address `url` and
+ * listens on `listen`. The result is empty for a server on loopback or behind a reverse proxy.
  */
 export function consoleSettings(url: URL, listen: string, hasProxy: boolean): Answers {
   if (hasProxy || isLoopback(url.hostname.replace(/^\[|\]$/g, ''))) return {};
@@ -176,11 +189,14 @@ export function consoleSettings(url: URL, listen: string, hasProxy: boolean): An
   };
 }
 
-/** Returns the address at which colleagues reach the server. */
+/** Returns the URL at which users reach the server. */
 export const publicUrlOf = ({ publicUrl, listen }: Settings): URL =>
   new URL(publicUrl ?? `https://${hostname()}:${listen.port}`);
 
-/** Prints the redirect, and the one line that colleagues need. The server must have started once. */
+/**
+ * Prints the redirect URI for the identity provider, and the login command for users. The server must have
+ * started once.
+ */
 export function showLoginLine(settings: Settings): void {
   const url = publicUrlOf(settings);
   print(`\nThe client at your provider must allow this redirect:\n  ${redirectFor(url.origin)}`);

@@ -1,4 +1,4 @@
-/** Starts the service of a machine, so that the next command can use it. */
+/** Starts the systemd service of a server or host, and waits until it answers on its operator socket. */
 import { spawnSync } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { processUser } from '../../base/processes/process-user.ts';
@@ -15,11 +15,14 @@ const POLL_MS = 100;
 
 const run = (program: string, ...words: readonly string[]) => spawnSync(program, words, { encoding: 'utf8' });
 
-/** Whether the service manager answers. That of a user does not after `su`, for example. */
+/**
+ * Whether systemd is available for this installation. A user's service manager is not after `su`, for
+ * example.
+ */
 export const canStart = ({ isSystem }: Layout): boolean =>
   hasSystemd() && (isSystem || run('systemctl', '--user', 'show-environment').status === 0);
 
-/** Whether a machine answers on the socket in this data folder, if only with a refusal. */
+/** Whether a server or host answers on the socket in this data folder. A refusal counts as an answer. */
 export const isRunning = (data: string): Promise<boolean> =>
   describeMachine(data).then(
     () => true,
@@ -40,7 +43,7 @@ export async function startService({ layout, settings }: Site): Promise<void> {
       );
 }
 
-/** Without lingering, a user's services run only while that user is logged in: loginctl(1). */
+/** Enables lingering, without which a user's services stop at logout: loginctl(1). */
 function enableLingering(): void {
   const user = processUser();
   if (run('loginctl', 'show-user', user, '--property=Linger', '--value').stdout?.trim() === 'yes') return;

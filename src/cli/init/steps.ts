@@ -1,7 +1,9 @@
 /**
- * The steps of `lockholm init`. Each can be repeated, and none replaces a file. The settings are the first
- * file after the keys of other machines, so whatever else exists belongs to the same plan. The unit is the
- * last, so no service starts a half-made server.
+ * The steps with which `lockholm init` sets up a machine, and the code that runs them.
+ *
+ * Each step can be repeated after an interruption, and none overwrites a file. Only the hosts' pre-shared
+ * keys are written before the configuration file, so any other existing file belongs to the same plan. The
+ * systemd unit is written last, so that systemd cannot start an incomplete server.
  */
 
 import { existsSync } from 'node:fs';
@@ -80,7 +82,7 @@ export async function runStep<T>(what: string, where: string, run: () => Promise
   }
 }
 
-/** Returns the steps for a new server, or the first of several nodes. `keySteps` admit its machines. */
+/** Returns the steps for a new server, or for the first node of a cluster. `keySteps` enroll its hosts. */
 export function serverSteps(plan: Plan, keySteps: readonly Step[]): readonly Step[] {
   const { layout, settings, rules } = plan;
   return [
@@ -164,12 +166,14 @@ export async function ensureFile(path: string, content: string | Buffer, mode: n
     throw new Failure(`${path} exists with other content, and is never overwritten. Move it away.`);
 }
 
-/** The service's user could plant a link in its folders, so root follows none there. */
+/**
+ * Root must not follow links in the service's folders, because the service's user could have created them.
+ */
 const NO_LINK = constants.O_RDONLY | constants.O_NOFOLLOW;
 export const readServiceFile = (path: string): Promise<string> =>
   readFile(path, { encoding: 'utf8', flag: NO_LINK });
 
-/** Sets the mode and, if one is given, the owner. It follows no link. */
+/** Sets the mode of a file or folder, and its owner if `user` is given. It does not follow a link. */
 export async function makePrivate(
   path: string,
   mode: number,
@@ -187,7 +191,10 @@ export async function writeSettings(plan: MachinePlan): Promise<void> {
   await prepareFolders(plan);
 }
 
-/** FAT, which most removable disks have, ignores or refuses modes, and by default lets every user read. */
+/**
+ * Creates the recovery folder, and rejects with Failure if other users could read it. FAT, which most
+ * removable disks use, ignores or refuses modes, and by default lets every user read.
+ */
 export async function prepareRecoveryFolder({ recovery }: Pick<MachinePlan, 'recovery'>): Promise<void> {
   await mkdir(recovery, { recursive: true, mode: 0o755 });
   await chmod(recovery, 0o700).catch(() => undefined);
@@ -222,7 +229,7 @@ export async function createRepository(plan: Site & Pick<Plan, 'backup'>): Promi
   await runAsService(plan, 'backup', 'init', backup);
 }
 
-/** The copy exists before any data does. */
+/** Creates the seal, and copies it to the recovery folder before any data depends on it. */
 async function createSeal(plan: Plan): Promise<void> {
   const { seal } = plan.settings;
   refuseLostSeal(plan);
@@ -241,7 +248,10 @@ export function refuseLostSeal({ settings: { seal, data, as }, recovery }: Machi
     );
 }
 
-/** Fills the recovery folder. It gets the seal only if `copiesSeal` says so. */
+/**
+ * Copies the configuration and the files that it names to the recovery folder, and also the seal if
+ * `copiesSeal` returns true.
+ */
 export async function saveCopies(plan: MachinePlan): Promise<void> {
   const { seal } = plan.settings;
   if (copiesSeal(plan.settings))
@@ -258,7 +268,10 @@ export async function saveReadme({ recovery, settings }: MachinePlan): Promise<v
   if (!existsSync(path)) await ensureFile(path, recoveryReadme(settings), PRIVATE);
 }
 
-/** Only a running server can create an access key, an account or a role, and draft a request bound to it. */
+/**
+ * Starts a temporary server for the steps that need one: saving the root access key, creating the company's
+ * account and the first role, and drafting the custodians' first request.
+ */
 const startOnce = (plan: Plan): Promise<void> =>
   whileServing(plan, async () => {
     await saveCredentials(plan);
@@ -303,7 +316,7 @@ export function clientLines({
   return `region = ${regions[0] ?? HOME_REGION}\nendpoint_url = ${url.origin}\n${trust}`;
 }
 
-/** The front wrote the file, so only the key is taken from it. */
+/** Reads only the access key from the file, because the API process wrote it and is not trusted. */
 async function readFirstKey(path: string): Promise<string> {
   const key = credentialsIn(parseSection(await readServiceFile(path), 'default'));
   return credentialsSection('default', assertDefined(key, 'access key'));

@@ -19,7 +19,7 @@ import type { Plan } from './plan.ts';
 import { enableChecksLine } from './routine-checks.ts';
 import { sealOrKey } from './service.ts';
 
-/** Warns of places that are on one disk, but should be apart. */
+/** Prints a warning if the seal, the backup or the recovery folder shares a disk that it should not share. */
 export function showSharedDisks({
   settings,
   backup,
@@ -36,7 +36,7 @@ export function showSharedDisks({
     print(`\nNOT FIT FOR REAL DATA until each of these has a disk of its own: ${shared.join(', ')}.`);
 }
 
-/** This is the test of sd_booted(3). */
+/** Whether systemd is running, by the test of sd_booted(3). */
 export const hasSystemd = (): boolean => existsSync('/run/systemd/system');
 
 /** Returns a command such as `systemctl restart lockholm`, for the manager of this layout. */
@@ -48,13 +48,17 @@ export function startCommand(layout: Layout): string {
   const { isSystem, unit, settings, checkTimer } = layout;
   if (!hasSystemd())
     return `${isSystem ? 'runuser -u lockholm -- ' : ''}lockholm serve --config ${quoteForShell(settings)}  # systemd does not run here`;
-  // The unit of the system starts the timer itself. A user's manager finds only the units that it was given.
+  // The system-wide unit starts the timer itself. A user's service manager finds only the units that are
+  // linked or enabled by path.
   if (isSystem) return 'systemctl enable --now lockholm';
   const checks = existsSync(checkTimer) ? ` && ${enableChecksLine(layout)}` : '';
   return `loginctl enable-linger && systemctl --user enable --now ${quoteForShell(unit)}${checks}`;
 }
 
-/** The people must prove their shares on the running server before the slot that opens unattended can go. */
+/**
+ * Returns the commands that switch the seal to Shamir shares. The share holders must test their shares on the
+ * running server before the automatic unseal method can be removed.
+ */
 function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
   const [seal, folder] = [settings.seal, recovery].map(quoteForShell);
   const slot = settings.sealPkcs11 ? 'pkcs11' : settings.sealCommand ? 'command' : 'file';
@@ -64,7 +68,8 @@ function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
   return settings.store === null
     ? [
         ...steps.map((step) => (parseStep(step).instruction === '' ? step : `# ${step}`)),
-        // The people have the operator's law, but a device or a program may be another company's.
+        // The share holders are in the operator's jurisdiction, but a token or a program may belong to
+        // another company.
         ...(slot === 'file' ? [] : [`lockholm custody declare --law ${SLOT_HOLDERS}=YOUR_COUNTRY`]),
         `mv ${seal}.generation-* ${folder}/ && cp ${seal} ${folder}/seal`,
       ]
@@ -87,11 +92,16 @@ const COST_OF_KEY_HOST =
   'The server serves nothing while its key host is unavailable. If this machine is compromised or stolen, run\n' +
   `lockholm machine cut-off there.\n${LIMIT_OF_KEY_HOST}`;
 
-/** Says what a thief of the machine gets, or what stopping one costs. */
+/**
+ * Prints what an attacker with a stolen server can read, or what the chosen protection costs in availability.
+ */
 export const showCostOfSeal = ({ sealNeeds, settings }: Plan): void =>
   print(`\n${settings.keyHost === null ? SEAL_COSTS[sealNeeds] : COST_OF_KEY_HOST}`);
 
-/** The figure is for calls of Encrypt, which take up to 245 bytes each, and 32 in the log's tree. */
+/**
+ * Prints how fast the audit log grows. The figure is for Encrypt calls, each of which takes up to 245 bytes
+ * in the log, and 32 bytes in its Merkle tree.
+ */
 export const showGrowthOfLog = (): void =>
   print(
     '\nThe audit log grows by up to 2.4 GB a day at 100 calls a second, and nothing expires by default.\n' +
@@ -110,14 +120,15 @@ export function selectCommands(layout: Layout): readonly string[] {
 }
 
 /**
- * Until this has run, the custody report gives a machine no credit. `--root` cannot be added later, because
- * a former administrator counts as having kept its secrets.
+ * Returns the command that declares who controls a host. Until it has run, the custody report does not count
+ * the host as a protection. `--root` cannot be added later, because a former administrator is assumed to have
+ * kept the host's secrets.
  */
 export const declareMachine = (host: string): string =>
   '# If other people administer that machine, add --root NAMES. If it is rented: --provider NAME --provider-law LAW\n' +
   `  lockholm custody declare --machine ${quoteForShell(host)} --provider ${OWN_HARDWARE}`;
 
-/** Lists the commands that complete the server. */
+/** Prints the commands that complete the setup of a server. */
 export function showNextSteps(plan: Plan): void {
   const { layout, rules, recovery, settings } = plan;
   const request = quoteForShell(layout.request);
@@ -154,7 +165,10 @@ export function showNextSteps(plan: Plan): void {
   );
 }
 
-/** Says what to keep. The recovery folder has copies of all secrets that a replacement machine needs. */
+/**
+ * Prints what the operator must keep safe. The recovery folder has copies of all secrets that a replacement
+ * machine needs.
+ */
 export function showWhatToKeep({ settings, recovery, rules, sealNeeds }: Plan): void {
   const hasSeal = settings.keyHost === null;
   const lines = [

@@ -1,6 +1,7 @@
 /**
- * Brings the recovery folder up to date after the rotation. Every function can be repeated. A seal is
- * replaced or removed only after a durable copy of it exists under another name in the recovery folder.
+ * Updates the recovery folder after `init --restore --stolen` has rotated the seal. Every function can be
+ * repeated. A seal is replaced or removed only after a durable copy of it exists under another name in the
+ * recovery folder.
  */
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';

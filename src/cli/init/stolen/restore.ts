@@ -54,7 +54,10 @@ export interface StolenRestore extends RestoreOptions {
   readonly isConfirmed: boolean;
 }
 
-/** Rejects with an error for the operator. Sets the exit code 3 if something is left that needs a person. */
+/**
+ * Replaces a compromised server, or continues an earlier run. Sets the exit code 3 if a step is left for the
+ * operator. Rejects with an error for the operator.
+ */
 export async function restoreStolenServer(
   recovery: string,
   given: Answers,
@@ -85,7 +88,8 @@ export async function restoreStolenServer(
   const restored = earlier ?? (await restoreWithMatchingSeal(plan, options, ofThisRun));
   const progress = { ...restored, ...ofThisRun, losses: restored.losses ?? 0 };
   await saveProgress(plan.layout, progress);
-  // A server that has started owns its files already, and may be changing them.
+  // A server that has started already owns its files, and may be changing them, so their owner is not set
+  // again.
   const steps = machineSteps(plan, progress.seal).filter(
     ([what]) => what !== 'data' || plan.source !== 'survived',
   );
@@ -164,7 +168,10 @@ async function checkData({ settings, source }: RestorePlan, earlier: Progress | 
     );
 }
 
-/** The progress is saved when the seal is known, which is before the restored folder gets its name. */
+/**
+ * Restores the data with the seal that matches the backup. The progress is saved as soon as that seal is
+ * known, before the data folder gets its final name.
+ */
 async function restoreWithMatchingSeal(
   plan: RestorePlan,
   options: StolenRestore,

@@ -66,7 +66,8 @@ function describeValue(key: string, value: unknown): string {
 }
 
 /**
- * A rotation encrypts the new shares to the same recipients, so the names of their holders are not enough.
+ * Describes a slot of a seal, with the public key of each share holder. Names are not enough, because a
+ * rotation encrypts the new shares to the same public keys.
  */
 const describeSlot = (slot: SlotState): string =>
   [

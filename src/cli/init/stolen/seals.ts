@@ -1,4 +1,7 @@
-/** Finds the seal of a backup among the files of the recovery folder, which keeps every earlier seal. */
+/**
+ * Finds the seal that opens a backup. The recovery folder keeps every earlier seal, because a backup from
+ * before a rotation needs the seal of that time.
+ */
 import { join } from 'node:path';
 import { tryToOpen } from '../../../keys/seal/backup-key.ts';
 import { SealError } from '../../../keys/seal/file/error.ts';

@@ -1,4 +1,7 @@
-/** The steps of `init --restore --stolen` that need the restored server to run. */
+/**
+ * The steps of `init --restore --stolen` that need a running server: promotion, seal rotation, new root
+ * access keys and a restore drill. A step that needs a person returns a `Pause` instead.
+ */
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { messageOf } from '../../../base/errors.ts';
@@ -26,11 +29,11 @@ import { replaceProfiles, saveSeals, saveSettings } from './recovery-update.ts';
 export interface Pause {
   readonly kind: 'pause';
   readonly reason: string;
-  /** In the format of base/text/next-step.ts. */
+  /** The commands and instructions for that person, in the format of base/text/next-step.ts. */
   readonly steps: readonly string[];
 }
 
-/** The server's own secrets are replaced. */
+/** The result of a restore that has replaced the server's own secrets. */
 export interface Completion {
   readonly kind: 'complete';
   readonly target: StepsTarget;
@@ -125,7 +128,10 @@ export async function secureServer(
   return { kind: 'complete', target, ownAccounts, otherAccounts, status, problems };
 }
 
-/** The drill uses the recovery folder's copy of the seal, so that it proves that copy too. */
+/**
+ * Returns the arguments of the restore drill. It uses the recovery folder's copy of the seal, so that it
+ * tests that copy too.
+ */
 const drillWords = (
   { settings, recovery }: RestorePlan,
   shareFiles: readonly string[],
