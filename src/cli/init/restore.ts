@@ -1,13 +1,14 @@
 /**
- * `lockholm init --restore` sets up the replacement of a lost machine: docs/operations/disaster-recovery.md.
+ * Implements `lockholm init --restore`, which sets up the replacement of a lost server from its recovery
+ * folder and its backup: docs/operations/disaster-recovery.md.
  *
- * The data comes first. Restoring it proves that the seal and the backup belong together, and it appears
- * under its name only when it is complete, so bad input leaves nothing behind. Each later step can be
- * repeated, and the unit is the last, so no service starts a half-made server.
+ * The data is restored first, which proves that the seal matches the backup. The data folder gets its final
+ * name only when it is complete, so bad input leaves nothing behind. Each later step can be repeated. The
+ * systemd unit is written last, so that systemd cannot start an incomplete server.
  */
 
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rm, rmdir } from 'node:fs/promises';
+import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { printable } from '../../base/text/printable.ts';
@@ -51,13 +52,14 @@ import {
   serviceSteps,
   userSteps,
 } from './steps.ts';
+import { readProgress } from './stolen/progress.ts';
 import { selectCommands, showSharedDisks, startCommand } from './summary.ts';
 
 export interface RestoreOptions {
   readonly isDryRun: boolean;
   /** Milliseconds since the epoch. Default: the newest point. */
   readonly at: number | undefined;
-  /** A run of a pulled copy, which is restored in place of the server's repository, and only read. */
+  /** The path of an off-site backup. It is restored instead of the server's repository, and is only read. */
   readonly copy: string | undefined;
   readonly codes: Codes;
   readonly findShares: FindShares;
@@ -80,20 +82,30 @@ export const checkOfSeal = (settings: Settings, findShares: FindShares): SealChe
   checkPoint: async (point) => void (await checkSealOpens(settings, point, findShares)),
 });
 
-/** Rejects with an error for the operator. Invalid input changes nothing, but may use up machine codes. */
+/**
+ * Restores a server, and prints the next steps. Rejects with an error for the operator. Invalid input changes
+ * nothing, but may use up the codes of `--machine`.
+ */
 export async function restoreServer(
   recovery: string,
   given: Answers,
   options: RestoreOptions,
 ): Promise<void> {
-  const plan = await planRestore(draftRestore(recovery, given, options.codes, options.copy));
+  const draft = draftRestore(recovery, given, options.codes, options.copy);
+  const unfinished = await readProgress(draft.layout);
+  if (unfinished !== undefined)
+    throw new Failure(
+      `A restore with --stolen is not finished, so nothing was changed. If the server was not compromised, remove ${draft.layout.stolenRestore}. Otherwise continue:\n  ${unfinished.command}`,
+      EXIT_USAGE,
+    );
+  const plan = await planRestore(draft);
   const { source, settings } = plan;
   refuseSharesForKeyHost(settings, options);
   const place = settings.store ?? settings.data;
   const earlier = await readPendingRestore(settings.data);
   if (source !== 'backup' && options.at !== undefined && !isRestoredTo(earlier, options.at))
     throw new Failure(`${place} has data, so --at cannot apply. Nothing was changed.`, EXIT_USAGE);
-  // The earlier run may have restored the intruder's repository, or another run of the copy.
+  // The earlier run may have restored a repository that an attacker controlled, or another off-site backup.
   if (earlier !== undefined && plan.copy !== undefined && earlier.path !== plan.copy)
     throw new Failure(`${place} has data, so --from cannot apply. Nothing was changed.`, EXIT_USAGE);
   if (earlier !== undefined)
@@ -106,11 +118,8 @@ export async function restoreServer(
   if (!options.isDryRun) for (const { code, keyFile } of plan.admissions) await fetchKey(code, keyFile);
   if (source === 'backup' && options.isDryRun)
     print(`The data would be restored from ${plan.copy ?? plan.backup}.`);
-  else if (source === 'backup') {
-    // An unfinished restore with --stolen must not continue on this data.
-    await rm(plan.layout.stolenRestore, { force: true });
+  else if (source === 'backup')
     await restoreData(plan, options, checkOfSeal(plan.readable, options.findShares));
-  }
   await runSteps(machineSteps(plan), options.isDryRun);
   if (!options.isDryRun) {
     await showNextSteps(plan);
@@ -124,7 +133,10 @@ export function refuseSharesForKeyHost({ keyHost }: Settings, { shareFiles }: Re
   if (shareFiles.length > 0 && keyHost !== null) throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);
 }
 
-/** An expired certificate does not stop the restore, because the data must be recoverable without a CA. */
+/**
+ * Reports expired or invalid certificates, and sets the exit code 3. They do not stop the restore, because
+ * the data must be recoverable without a CA.
+ */
 function reportUnusableCertificates({ layout, settings, readable }: RestorePlan): void {
   const lines = describeUnusableCertificates(settings, readable);
   if (lines.length === 0) return;
@@ -139,12 +151,15 @@ function reportUnusableCertificates({ layout, settings, readable }: RestorePlan)
 const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean =>
   pending?.newestPoint === null && pending.time <= at;
 
-/** Restores the backup into the data folder, and into the database if there is one. */
+/**
+ * Restores the backup into the data folder, and into the database if there is one. Prints the items that the
+ * backup lacks, and returns their number.
+ */
 export async function restoreData(
   { readable, backup, copy }: RestorePlan,
   { at, isStolen = false }: Pick<RestoreOptions, 'at'> & { readonly isStolen?: boolean },
   seal: SealCheck,
-): Promise<void> {
+): Promise<number> {
   const { data, store, storePasswordFile } = readable;
   await using closing = new AsyncDisposableStack();
   const postgres =
@@ -170,7 +185,7 @@ export async function restoreData(
       objectBucket: contentBucketOf(readable),
       database: postgres?.database,
       needsNewest: at === undefined,
-      // A point in a bucket could not have been read with another seal.
+      // A repository in a bucket is encrypted, so opening it has already checked the seal.
       ...(!client && { checkSeal: seal.checkPoint }),
       progress: (bytes) => line.show(`${readableSize(bytes)} read`),
     }),
@@ -181,6 +196,7 @@ export async function restoreData(
     print(`${printable(id)} is detached, and has its content of ${isoTime(time)}.`);
   for (const loss of losses) printNotice(`LOST: ${printable(loss)}`);
   if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+  return losses.length;
 }
 
 /** Creates the folders above `path`, and removes them again if `work` fails. */
@@ -227,7 +243,9 @@ async function writeSettings(plan: RestorePlan): Promise<void> {
   await prepareFolders(plan);
 }
 
-/** A file that has survived is kept, because it may be newer than its copy. */
+/**
+ * Installs a file from the recovery folder. An existing file is kept, because it may be newer than its copy.
+ */
 async function putBack(plan: RestorePlan, copy: string, path: string): Promise<void> {
   if (!existsSync(path)) await ensureFile(path, await readFile(join(plan.recovery, copy)), PRIVATE);
   await makePrivate(path, PRIVATE, findServiceUser(plan));
