@@ -2,10 +2,12 @@
  * Adds profiles to an AWS credentials file, and replaces access keys in it. Callers check the file before
  * they create a key, so that its secret is not lost to a failed write.
  */
-import { access, chown, constants, open, realpath, stat } from 'node:fs/promises';
+
+import { access, constants, open, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { areWellFormed } from '../base/aws/credentials.ts';
-import { readFileIfExists, replaceFileDurably } from '../base/files/durable-file.ts';
+import { readFileIfExists } from '../base/files/durable-file.ts';
+import { rewriteFile } from '../base/files/rewrite-file.ts';
 import {
   credentialsSection,
   hasProfile,
@@ -87,14 +89,11 @@ export async function replaceKey(files: readonly string[], id: string, key: Prof
       .replace(SECRET, (_, name) => name + key.secretAccessKey);
   for (const file of files) {
     const sections = sectionsOf((await read(file)) ?? '');
-    const { uid, gid } = await stat(file);
-    await replaceFileDurably(
+    await rewriteFile(
       file,
       sections.map((each) => (hasKey(each, id) ? replace(each) : each)).join(''),
       0o600,
     );
-    // Root may run this on the file of the server's user.
-    if (process.getuid?.() === 0) await chown(file, uid, gid);
   }
 }
 

@@ -1,5 +1,5 @@
 /** Writes files atomically and durably, so that both their content and their name survive a power cut. */
-import { closeSync, constants, fstatSync, fsyncSync, openSync, statSync } from 'node:fs';
+import { closeSync, constants, fstatSync, fsyncSync, openSync, type Stats, statSync } from 'node:fs';
 import { copyFile, type FileHandle, link, open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ignoreMissing } from './missing-files.ts';
@@ -75,9 +75,15 @@ export async function writeDurably(file: FileHandle, bytes: Buffer, position: nu
 /**
  * Atomically creates or replaces `path`: a reader sees either the old or the new content. `mode` is applied
  * regardless of the umask. If writing fails, the old content is intact and the temporary file is removed.
+ *
+ * @param owner The user and group that the file gets before it appears. The default is those of the process.
  */
-export const replaceFileDurably = (path: string, bytes: Uint8Array | string, mode: number): Promise<void> =>
-  placeFile(path, bytes, mode, rename);
+export const replaceFileDurably = (
+  path: string,
+  bytes: Uint8Array | string,
+  mode: number,
+  owner?: Owner,
+): Promise<void> => placeFile(path, bytes, mode, rename, owner);
 
 /** Like `replaceFileDurably`, but rejects if `path` exists. */
 export const createFileDurably = (path: string, bytes: Uint8Array | string, mode: number): Promise<void> =>
@@ -88,17 +94,27 @@ export const createFileDurably = (path: string, bytes: Uint8Array | string, mode
     await rm(temporary);
   });
 
+type Owner = Pick<Stats, 'uid' | 'gid'>;
+
+/** Changes the owner only if it differs, because some file systems reject every `chown`. */
+async function setOwner(file: FileHandle, { uid, gid }: Owner): Promise<void> {
+  const current = await file.stat();
+  if (current.uid !== uid || current.gid !== gid) await file.chown(uid, gid);
+}
+
 async function placeFile(
   path: string,
   bytes: Uint8Array | string,
   mode: number,
   place: (temporary: string, path: string) => Promise<void>,
+  owner?: Owner,
 ): Promise<void> {
   const temporary = `${path}.${process.pid}.new`;
   await rm(temporary, { force: true });
   try {
     const handle = await open(temporary, 'wx', mode);
     try {
+      if (owner !== undefined) await setOwner(handle, owner);
       await handle.chmod(mode);
       await handle.writeFile(bytes);
       await handle.sync();

@@ -4,9 +4,10 @@
  * hosts it.
  */
 
-import { chown, readFile, realpath, stat } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { type Document, isMap, isSeq, parseDocument } from 'yaml';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
+import { rewriteFile } from '../../base/files/rewrite-file.ts';
 import { renamingOf } from '../../server/settings/renamed.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
@@ -109,12 +110,7 @@ export class DeclarationsFile {
 
   /** Writes the file. It keeps its owner, group and mode, because the server may run as another user. */
   async write(): Promise<void> {
-    const path = this.isNew ? this.path : await realpath(this.path);
-    const before = this.isNew ? undefined : await stat(path);
-    await replaceFileDurably(path, this.text, (before?.mode ?? 0o600) & 0o777);
-    const after = await stat(path);
-    if (before !== undefined && (before.uid !== after.uid || before.gid !== after.gid))
-      await chown(path, before.uid, before.gid);
+    await (this.isNew ? replaceFileDurably(this.path, this.text, 0o600) : rewriteFile(this.path, this.text));
   }
 }
 
