@@ -65,7 +65,7 @@ async function* laterCalls(
 ): AsyncGenerator<string> {
   await using file = await open(laterCallsPath(data)).catch(ignoreMissing);
   if (file === undefined || SuspendedEarlier) {
-    yield 'Its later calls are UNKNOWN. Any access that was revoked since then works again.';
+    yield 'Its later calls are UNKNOWN. Any access that was revoked between then and the restore works again.';
     return;
   }
   yield 'These later calls of the account and of the operator are undone, including any revocations:';
