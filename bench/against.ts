@@ -5,16 +5,16 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { runToEnd } from './child.ts';
 import { lockholmInClone, programIn } from './contenders/lockholm.ts';
 import type { Group, Subject, Trial } from './groups/group.ts';
-import { type Options, UsageError } from './options.ts';
-import { benchPath, projectPath } from './paths.ts';
+import { runToEnd } from './harness/child.ts';
+import { type Options, UsageError } from './harness/options.ts';
+import { benchPath, projectPath } from './harness/paths.ts';
+import { quantile } from './harness/results.ts';
+import { startServer } from './harness/server.ts';
+import { logProgress, type Workbench } from './harness/workbench.ts';
 import { titleOf } from './render.ts';
-import { quantile } from './results.ts';
 import { WARM_UP_SECONDS } from './rounds.ts';
-import { startServer } from './server.ts';
-import { logProgress, type Workbench } from './workbench.ts';
 
 export interface Comparison {
   readonly title: string;

@@ -19,17 +19,17 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { storePath } from '../src/base/files/data-files.ts';
 import { replaceFileDurably } from '../src/base/files/durable-file.ts';
-import { callOperator } from '../src/cli/operator-client.ts';
+import { callOperator } from '../src/cli/client/operator-client.ts';
 import { lockholm } from '../test/support/command-line.ts';
 import { allowLoneSnapshots, startProcess, type TestServer } from '../test/support/server.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
 import { addCopies, scatteredName } from './copied-objects.ts';
-import { cpuSeconds, peakMib } from './cpu.ts';
 import { addPastCalls } from './filler.ts';
-import { measureTurn, spanOf } from './measure.ts';
-import { benchPath } from './paths.ts';
-import { call, type Input, kmsRequest, s3Message, send, type Target, textIn } from './requests.ts';
-import { median } from './results.ts';
+import { cpuSeconds, peakMib } from './harness/cpu.ts';
+import { measureTurn, spanOf } from './harness/measure.ts';
+import { benchPath } from './harness/paths.ts';
+import { call, type Input, kmsRequest, s3Message, send, type Target, textIn } from './harness/requests.ts';
+import { median } from './harness/results.ts';
 
 allowLoneSnapshots();
 

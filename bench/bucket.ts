@@ -18,7 +18,7 @@ import { bucketFlags, startSeaweedFs } from '../test/support/buckets.ts';
 import { skipWithout } from '../test/support/programs.ts';
 import { startServer } from '../test/support/server.ts';
 import { readCredentials } from '../test/system/clients/environment.ts';
-import { peakMib } from './cpu.ts';
+import { peakMib } from './harness/cpu.ts';
 
 /** The defaults of the AWS CLI. */
 const PART_MIB = 8;

@@ -13,8 +13,8 @@ import { openPostgresStore } from '../src/server/platform/database/postgres/stor
 import { startNodes } from '../test/support/nodes.ts';
 import { sql, startPostgres } from '../test/support/postgres.ts';
 import { findLeader, until } from '../tools/cluster/checker.ts';
-import { measureTurn, spanOf } from './measure.ts';
-import { encryptsWith, makeKey, signedRequests } from './workload.ts';
+import { measureTurn, spanOf } from './harness/measure.ts';
+import { encryptsWith, makeKey, signedRequests } from './harness/workload.ts';
 
 const SECONDS = Number(process.env.TURN_SECONDS ?? 5);
 const WRITERS = 3;

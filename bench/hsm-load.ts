@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { HsmConnection } from '../src/keys/hsm/client/connection.ts';
-import type { HsmPlan } from './load-contract.ts';
+import type { HsmPlan } from './harness/load-contract.ts';
 import { runLoad } from './load-process.ts';
 import { Meter } from './meter.ts';
 

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { printTable } from '../src/cli/output.ts';
+import { printTable } from '../src/cli/terminal/output.ts';
 import { openDatabase } from '../src/server/platform/database/sqlite/database.ts';
 import { openSqliteStore } from '../src/server/platform/database/sqlite/store.ts';
 import { scatteredName } from './copied-objects.ts';

@@ -1,5 +1,5 @@
 /** A load process receives one plan over IPC, runs it, reports the result and exits. */
-import type { LoadMessage, LoadResult } from './load-contract.ts';
+import type { LoadMessage, LoadResult } from './harness/load-contract.ts';
 
 const sendMessage = (message: LoadMessage) => process.send?.(message);
 

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Answer } from './answer.ts';
 import { Connection, type Load, type RequestBytes } from './connection.ts';
-import type { LoadPlan, LoadRequest } from './load-contract.ts';
+import type { LoadPlan, LoadRequest } from './harness/load-contract.ts';
 import { runLoad } from './load-process.ts';
 import { Meter } from './meter.ts';
 

@@ -1,4 +1,4 @@
-/** npm run bench: see options.ts. */
+/** npm run bench: see harness/options.ts. */
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, release, type as systemType } from 'node:os';
@@ -21,12 +21,12 @@ import { s3Tls } from './groups/s3-tls.ts';
 import { slowCalls } from './groups/slow-calls.ts';
 import { volumes } from './groups/volumes.ts';
 import { xks } from './groups/xks.ts';
-import { type Choices, type Options, readOptions, UsageError, usage } from './options.ts';
-import { benchPath } from './paths.ts';
+import { type Choices, type Options, readOptions, UsageError, usage } from './harness/options.ts';
+import { benchPath } from './harness/paths.ts';
+import type { Report, Table } from './harness/results.ts';
+import { logProgress, Workbench } from './harness/workbench.ts';
 import { renderReport } from './render.ts';
-import type { Report, Table } from './results.ts';
 import { measureGroup } from './rounds.ts';
-import { logProgress, Workbench } from './workbench.ts';
 
 const groups: readonly Group[] = [
   kms,

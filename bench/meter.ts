@@ -4,7 +4,7 @@
  */
 import { createHistogram, performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LoadResult, Span } from './load-contract.ts';
+import type { LoadResult, Span } from './harness/load-contract.ts';
 
 /** How long to wait for the response that begins or ends the interval. */
 const RESPONSE_TIMEOUT_MS = 30_000;

@@ -17,7 +17,7 @@ import { skipWithout } from '../test/support/programs.ts';
 import { startServer } from '../test/support/server.ts';
 import { readCredentials } from '../test/system/clients/environment.ts';
 import { s3Of } from '../test/system/migrate/sides.ts';
-import { runToEnd } from './child.ts';
+import { runToEnd } from './harness/child.ts';
 import type { CopierOrder, CopierResult } from './migrate-copier.ts';
 import { startStandIn } from './migrate-stand-in.ts';
 

@@ -13,11 +13,11 @@ import { startNodes } from '../test/support/nodes.ts';
 import { sql, startPostgres } from '../test/support/postgres.ts';
 import { startServer, type TestServer } from '../test/support/server.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
-import type { LoadRequest } from './load-contract.ts';
-import { measureTurn, spanOf } from './measure.ts';
-import { type Credentials, s3Message, send, type Target, wireRequest } from './requests.ts';
-import { logProgress } from './workbench.ts';
-import { encryptsWith, makeKey, signedRequests } from './workload.ts';
+import type { LoadRequest } from './harness/load-contract.ts';
+import { measureTurn, spanOf } from './harness/measure.ts';
+import { type Credentials, s3Message, send, type Target, wireRequest } from './harness/requests.ts';
+import { logProgress } from './harness/workbench.ts';
+import { encryptsWith, makeKey, signedRequests } from './harness/workload.ts';
 
 const {
   OPERATIONS = 'Encrypt,PutObject,CreateGrant',

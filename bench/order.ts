@@ -8,14 +8,14 @@ import { join } from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { FIRST_ACCOUNT } from '../src/base/ids.ts';
 import { MIB } from '../src/base/lru-cache.ts';
-import { callOperator } from '../src/cli/operator-client.ts';
-import { readArchive, waitForArchive } from '../src/cli/orders/archive.ts';
+import { callOperator } from '../src/cli/client/operator-client.ts';
+import { readArchive, waitForArchive } from '../src/cli/commands/orders/archive.ts';
 import { s3Caller } from '../test/server/services/s3/s3-raw.ts';
 import { element, succeeded } from '../test/support/any-service.ts';
 import { establishCustodians, runApproved } from '../test/support/custodians.ts';
 import { startServer, type TestServer } from '../test/support/server.ts';
-import { cpuSeconds, peakMib } from './cpu.ts';
-import { benchPath } from './paths.ts';
+import { cpuSeconds, peakMib } from './harness/cpu.ts';
+import { benchPath } from './harness/paths.ts';
 
 const PART_MIB = 64;
 const LIMIT_MIB = 300;

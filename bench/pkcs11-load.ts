@@ -7,7 +7,7 @@ import { performance } from 'node:perf_hooks';
 import { setImmediate as turnOfTheLoop } from 'node:timers/promises';
 import { curves } from '../src/keys/hsm/protocol/mechanisms.ts';
 import { CKA, CKF, CKM, CKU_USER } from '../src/keys/pkcs11/constants.ts';
-import type { SigningPlan } from './load-contract.ts';
+import type { SigningPlan } from './harness/load-contract.ts';
 import { runLoad } from './load-process.ts';
 import { Meter } from './meter.ts';
 import { loadPkcs11Js } from './pkcs11.ts';

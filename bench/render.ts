@@ -1,5 +1,5 @@
 /** Formats the report as text. */
-import type { Report, Row, Table } from './results.ts';
+import type { Report, Row, Table } from './harness/results.ts';
 
 type Column = readonly [title: string, cell: (row: Row, table: Table) => string];
 

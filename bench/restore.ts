@@ -10,8 +10,8 @@ import { parseArgs } from 'node:util';
 import { lockholm } from '../test/support/command-line.ts';
 import { startProcess } from '../test/support/server.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
-import { cpuSeconds } from './cpu.ts';
-import { call, type Input, textIn } from './requests.ts';
+import { cpuSeconds } from './harness/cpu.ts';
+import { call, type Input, textIn } from './harness/requests.ts';
 
 const CONNECTIONS = 64;
 const { values } = parseArgs({ options: { calls: { type: 'string', default: '1000000' } } });

@@ -1,9 +1,9 @@
 /** Contenders take turns in each round, so that background load on the machine affects them all alike. */
 import type { Group, Trial } from './groups/group.ts';
-import type { Measurement } from './measure.ts';
+import type { Measurement } from './harness/measure.ts';
+import { summarise, type Table } from './harness/results.ts';
+import { logProgress, type Workbench } from './harness/workbench.ts';
 import { titleOf } from './render.ts';
-import { summarise, type Table } from './results.ts';
-import { logProgress, type Workbench } from './workbench.ts';
 
 export const WARM_UP_SECONDS = 5;
 

@@ -12,13 +12,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { callOperator } from '../src/cli/operator-client.ts';
+import { callOperator } from '../src/cli/client/operator-client.ts';
 import { initRepository } from '../src/server/backup/repository/folder.ts';
 import { s3Caller } from '../test/server/services/s3/s3-raw.ts';
 import { succeeded } from '../test/support/any-service.ts';
 import { startProcess } from '../test/support/server.ts';
 import { readCredentials } from '../test/system/clients/environment.ts';
-import { cpuSeconds } from './cpu.ts';
+import { cpuSeconds } from './harness/cpu.ts';
 
 const CONNECTIONS = 16;
 const { values } = parseArgs({

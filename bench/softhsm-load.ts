@@ -6,7 +6,7 @@
 import { randomBytes, randomFillSync } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { setImmediate as turnOfTheLoop } from 'node:timers/promises';
-import type { SoftHsmPlan } from './load-contract.ts';
+import type { SoftHsmPlan } from './harness/load-contract.ts';
 import { runLoad } from './load-process.ts';
 import { Meter } from './meter.ts';
 import { loadPkcs11Js, type Mechanism, makeToken } from './pkcs11.ts';

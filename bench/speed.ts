@@ -11,9 +11,9 @@ import type { Group, Subject } from './groups/group.ts';
 import { kms } from './groups/kms.ts';
 import { s3 } from './groups/s3.ts';
 import { s3Tls } from './groups/s3-tls.ts';
-import type { OperationName, SizeName } from './options.ts';
+import type { OperationName, SizeName } from './harness/options.ts';
+import { logProgress, Workbench } from './harness/workbench.ts';
 import { WARM_UP_SECONDS } from './rounds.ts';
-import { logProgress, Workbench } from './workbench.ts';
 
 const { values: options } = parseArgs({
   options: {

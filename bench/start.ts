@@ -15,9 +15,9 @@ import { startPostgres } from '../test/support/postgres.ts';
 import { startProcess, type TestServer } from '../test/support/server.ts';
 import { buildCommit } from './against.ts';
 import { credentialsIn, programIn } from './contenders/lockholm.ts';
-import { cpuSeconds } from './cpu.ts';
-import { type Credentials, call, type Input } from './requests.ts';
-import { quantile } from './results.ts';
+import { cpuSeconds } from './harness/cpu.ts';
+import { type Credentials, call, type Input } from './harness/requests.ts';
+import { quantile } from './harness/results.ts';
 
 const { values: options } = parseArgs({
   options: {

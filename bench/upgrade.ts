@@ -15,13 +15,13 @@ import { parseArgs } from 'node:util';
 import { storePath } from '../src/base/files/data-files.ts';
 import { earlierPackage } from '../test/support/earlier-release.ts';
 import { startProcess } from '../test/support/server.ts';
-import { runToEnd } from './child.ts';
 import { credentialsIn, programIn } from './contenders/lockholm.ts';
 import { addCopies, scatteredName } from './copied-objects.ts';
-import { cpuSeconds } from './cpu.ts';
-import { benchPath } from './paths.ts';
-import { call, s3Message, send } from './requests.ts';
-import { freePort } from './server.ts';
+import { runToEnd } from './harness/child.ts';
+import { cpuSeconds } from './harness/cpu.ts';
+import { benchPath } from './harness/paths.ts';
+import { call, s3Message, send } from './harness/requests.ts';
+import { freePort } from './harness/server.ts';
 
 const { values } = parseArgs({ options: { objects: { type: 'string', default: '1000000' } } });
 const objects = Number(values.objects);

@@ -6,6 +6,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { NO_PROXIES } from '../src/base/net/proxy.ts';
+import { HistoryFile } from '../src/server/history/history-file.ts';
 import { bundlesInFolder } from '../src/server/log-tree/tree/bundle-store.ts';
 import { Leaves } from '../src/server/log-tree/tree/leaves.ts';
 import { readRecord } from '../src/server/log-tree/tree/stored-tree.ts';
@@ -14,7 +15,6 @@ import { ServerTree } from '../src/server/log-tree/tree/tree.ts';
 import { lockholmEvent } from '../src/server/platform/audit/lockholm-event.ts';
 import { engineAuthenticator } from '../src/server/platform/database/engine-authenticator.ts';
 import { openRows } from '../src/server/platform/database/rows.ts';
-import { HistoryFile } from '../src/server/recovery/history/history-file.ts';
 import { ACCOUNT, REGION, startLoneNode } from '../test/server/operator/node.ts';
 import { lockholmMain } from '../test/support/environment.ts';
 

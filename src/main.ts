@@ -8,16 +8,16 @@ import type { Command } from 'commander';
 import { findUntrustedPart } from './base/files/trusted-path.ts';
 import { assertDefined } from './base/ids.ts';
 import { proxiesIn, withCommandProxies } from './base/net/proxy.ts';
-import type { BackupSettings } from './cli/backup/bucket.ts';
-import { type Register, registerCommands } from './cli/command-tree.ts';
-import { EXIT_USAGE, Failure } from './cli/failure.ts';
-import type { HsmHostParts } from './cli/machine/hsm-host.ts';
-import type { KeyHostParts } from './cli/machine/key-host.ts';
-import type { VolumeHostParts } from './cli/machine/volume-host.ts';
-import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/program.ts';
-import type { ServeFlag } from './cli/serve.ts';
-import { asUsageError, findSettingsFile } from './cli/settings-file.ts';
-import { addVersionFlag } from './cli/version.ts';
+import type { BackupSettings } from './cli/commands/backup/bucket.ts';
+import type { HsmHostParts } from './cli/commands/machine/hsm-host.ts';
+import type { KeyHostParts } from './cli/commands/machine/key-host.ts';
+import type { VolumeHostParts } from './cli/commands/machine/volume-host.ts';
+import type { ServeFlag } from './cli/commands/serve.ts';
+import { asUsageError, findSettingsFile } from './cli/installation/settings-file.ts';
+import { type Register, registerCommands } from './cli/program/command-tree.ts';
+import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/program/program.ts';
+import { addVersionFlag } from './cli/program/version.ts';
+import { EXIT_USAGE, Failure } from './cli/terminal/failure.ts';
 import type { KindName } from './server/platform/machines/names.ts';
 import { backupBucket } from './server/settings/backup.ts';
 import { loadSettings, type Settings, type WrittenRow } from './server/settings/settings.ts';
@@ -91,22 +91,23 @@ const volumeHost: VolumeHostParts = {
 
 type Runner = (given: Flags, settings: Settings) => Promise<void>;
 const runHsms: Runner = async (given, { servers }) =>
-  (await import('./cli/machine/hsm-host.ts')).runHsmHost(hsmHost, given, servers);
+  (await import('./cli/commands/machine/hsm-host.ts')).runHsmHost(hsmHost, given, servers);
 
 /** The function with which `serve` runs each kind of host. Each imports only its own code. */
 const runners: Readonly<Record<KindName, Runner>> = {
-  'key-host': async (given) => (await import('./cli/machine/key-host.ts')).runKeyHost(keyHost, given),
+  'key-host': async (given) =>
+    (await import('./cli/commands/machine/key-host.ts')).runKeyHost(keyHost, given),
   'hsm-host': runHsms,
   'tenant-hsm-host': runHsms,
   'volume-host': async (given) =>
-    (await import('./cli/machine/volume-host.ts')).runVolumeHost(volumeHost, given),
+    (await import('./cli/commands/machine/volume-host.ts')).runVolumeHost(volumeHost, given),
 };
 
 const commands = new Map<string, Register>([
   [
     'serve',
     async (program) => {
-      const { registerServe } = await import('./cli/serve.ts');
+      const { registerServe } = await import('./cli/commands/serve.ts');
       registerServe(program, {
         flags,
         async check(given) {
@@ -140,47 +141,67 @@ const commands = new Map<string, Register>([
   ],
   [
     'hsm host',
-    async (program) => (await import('./cli/machine/hsm-host.ts')).registerHsmHost(program, hsmHost),
+    async (program) => (await import('./cli/commands/machine/hsm-host.ts')).registerHsmHost(program, hsmHost),
   ],
   [
     'volume host',
-    async (program) => (await import('./cli/machine/volume-host.ts')).registerVolumeHost(program, volumeHost),
+    async (program) =>
+      (await import('./cli/commands/machine/volume-host.ts')).registerVolumeHost(program, volumeHost),
   ],
   [
     'key host',
-    async (program) => (await import('./cli/machine/key-host.ts')).registerKeyHost(program, keyHost),
+    async (program) => (await import('./cli/commands/machine/key-host.ts')).registerKeyHost(program, keyHost),
   ],
-  ['init', async (program) => (await import('./cli/init.ts')).registerInit(program)],
-  ['status', async (program) => (await import('./cli/status.ts')).registerStatus(program)],
+  ['init', async (program) => (await import('./cli/commands/init/index.ts')).registerInit(program)],
+  ['status', async (program) => (await import('./cli/commands/status/index.ts')).registerStatus(program)],
   [
     'doctor',
     async (program) =>
-      (await import('./cli/doctor.ts')).registerDoctor(program, {
+      (await import('./cli/commands/doctor/index.ts')).registerDoctor(program, {
         settings: settingsFor,
         startProblems,
         describeSeal: async (settings) =>
           (await import('./server/key-host/commands.ts')).readSealState(settings),
       }),
   ],
-  ['login', async (program) => (await import('./cli/login.ts')).registerLogin(program)],
-  ['logout', async (program) => (await import('./cli/logout.ts')).registerLogout(program)],
-  ['console', async (program) => (await import('./cli/console.ts')).registerConsole(program)],
-  ['migrate', async (program) => (await import('./cli/migrate.ts')).registerMigrate(program)],
-  ['key', async (program) => (await import('./cli/key.ts')).registerKey(program)],
-  ['key-store', async (program) => (await import('./cli/key-store.ts')).registerKeyStore(program)],
-  ['xks', async (program) => (await import('./cli/xks.ts')).registerXks(program)],
-  ['volume', async (program) => (await import('./cli/volume.ts')).registerVolume(program)],
-  ['account', async (program) => (await import('./cli/account.ts')).registerAccount(program)],
-  ['account access-key', async (program) => (await import('./cli/access-key.ts')).registerAccessKey(program)],
-  ['custodians', async (program) => (await import('./cli/custodians.ts')).registerCustodians(program)],
-  ['custodians approve', async (program) => (await import('./cli/approve.ts')).registerApprove(program)],
-  ['custodians run', async (program) => (await import('./cli/run.ts')).registerRun(program)],
-  ['custodians review', async (program) => (await import('./cli/review.ts')).registerReview(program)],
-  ['audit', async (program) => (await import('./cli/audit.ts')).registerAudit(program)],
+  ['login', async (program) => (await import('./cli/commands/login/index.ts')).registerLogin(program)],
+  ['logout', async (program) => (await import('./cli/commands/logout.ts')).registerLogout(program)],
+  ['console', async (program) => (await import('./cli/commands/console.ts')).registerConsole(program)],
+  ['migrate', async (program) => (await import('./cli/commands/migrate/index.ts')).registerMigrate(program)],
+  ['key', async (program) => (await import('./cli/commands/key/index.ts')).registerKey(program)],
+  [
+    'key-store',
+    async (program) => (await import('./cli/commands/key-store/index.ts')).registerKeyStore(program),
+  ],
+  ['xks', async (program) => (await import('./cli/commands/xks/index.ts')).registerXks(program)],
+  ['volume', async (program) => (await import('./cli/commands/volume/index.ts')).registerVolume(program)],
+  ['account', async (program) => (await import('./cli/commands/account/index.ts')).registerAccount(program)],
+  [
+    'account access-key',
+    async (program) =>
+      (await import('./cli/commands/account/access-key/index.ts')).registerAccessKey(program),
+  ],
+  [
+    'custodians',
+    async (program) => (await import('./cli/commands/custodians/index.ts')).registerCustodians(program),
+  ],
+  [
+    'custodians approve',
+    async (program) => (await import('./cli/commands/custodians/approve.ts')).registerApprove(program),
+  ],
+  [
+    'custodians run',
+    async (program) => (await import('./cli/commands/custodians/run.ts')).registerRun(program),
+  ],
+  [
+    'custodians review',
+    async (program) => (await import('./cli/commands/custodians/review.ts')).registerReview(program),
+  ],
+  ['audit', async (program) => (await import('./cli/commands/audit/index.ts')).registerAudit(program)],
   [
     'backup',
     async (program) =>
-      (await import('./cli/backup.ts')).registerBackup(
+      (await import('./cli/commands/backup/index.ts')).registerBackup(
         program,
         backupSettings,
         async (given, options) =>
@@ -193,40 +214,46 @@ const commands = new Map<string, Register>([
           ),
       ),
   ],
-  ['recover', async (program) => (await import('./cli/recover.ts')).registerRecover(program, backupSettings)],
+  [
+    'recover',
+    async (program) =>
+      (await import('./cli/commands/recover/index.ts')).registerRecover(program, backupSettings),
+  ],
   [
     'seal',
     async (program) =>
-      (await import('./cli/seal.ts')).registerSeal(program, async (given) => {
+      (await import('./cli/commands/seal/index.ts')).registerSeal(program, async (given) => {
         const settings = serverSettingsFor(given);
         await (await import('./keys/seal/create.ts')).createSeal(settings);
         return settings.seal;
       }),
   ],
-  ['seal unseal', async (program) => (await import('./cli/unseal.ts')).registerUnseal(program)],
+  ['seal unseal', async (program) => (await import('./cli/commands/seal/unseal.ts')).registerUnseal(program)],
   [
     'seal move',
-    async (program) => (await import('./cli/seal/move.ts')).registerMove(program, serverSettingsFor),
+    async (program) => (await import('./cli/commands/seal/move.ts')).registerMove(program, serverSettingsFor),
   ],
   [
     'key cut-off',
-    async (program) => (await import('./cli/machine/cut-off.ts')).registerCutOff(program, settingsFor, true),
+    async (program) =>
+      (await import('./cli/commands/machine/cut-off.ts')).registerCutOff(program, settingsFor, true),
   ],
-  ['machine', async (program) => (await import('./cli/machine.ts')).registerMachines(program)],
-  ['machine add', async (program) => (await import('./cli/machine/add.ts')).registerAdd(program)],
+  ['machine', async (program) => (await import('./cli/commands/machine/index.ts')).registerMachines(program)],
+  ['machine add', async (program) => (await import('./cli/commands/machine/add.ts')).registerAdd(program)],
   [
     'machine code',
-    async (program) => (await import('./cli/machine/code.ts')).registerCode(program, settingsFor),
+    async (program) => (await import('./cli/commands/machine/code.ts')).registerCode(program, settingsFor),
   ],
   [
     'machine cut-off',
-    async (program) => (await import('./cli/machine/cut-off.ts')).registerCutOff(program, settingsFor),
+    async (program) =>
+      (await import('./cli/commands/machine/cut-off.ts')).registerCutOff(program, settingsFor),
   ],
-  ['key rekey', async (program) => (await import('./cli/rekey.ts')).registerRekey(program)],
-  ['orders', async (program) => (await import('./cli/orders.ts')).registerOrders(program)],
-  ['custody', async (program) => (await import('./cli/custody.ts')).registerCustody(program)],
-  ['hsm', async (program) => (await import('./cli/hsm.ts')).registerHsm(program)],
-  ['policy', async (program) => (await import('./cli/policy.ts')).registerPolicy(program)],
+  ['key rekey', async (program) => (await import('./cli/commands/key/rekey.ts')).registerRekey(program)],
+  ['orders', async (program) => (await import('./cli/commands/orders/index.ts')).registerOrders(program)],
+  ['custody', async (program) => (await import('./cli/commands/custody/index.ts')).registerCustody(program)],
+  ['hsm', async (program) => (await import('./cli/commands/hsm/index.ts')).registerHsm(program)],
+  ['policy', async (program) => (await import('./cli/commands/policy/index.ts')).registerPolicy(program)],
   [
     'admin',
     async (program) =>
@@ -237,21 +264,37 @@ const commands = new Map<string, Register>([
           'Change settings, upgrade the database, set storage limits, and check stored data for damage. Run these commands on the server, as the operator.',
         ),
   ],
-  ['admin wait', async (program) => (await import('./cli/wait.ts')).registerWait(program, settingsFor)],
-  ['admin set', async (program) => (await import('./cli/set.ts')).registerSet(program)],
-  ['admin reload', async (program) => (await import('./cli/reload.ts')).registerReload(program)],
+  [
+    'admin wait',
+    async (program) => (await import('./cli/commands/admin/wait.ts')).registerWait(program, settingsFor),
+  ],
+  ['admin set', async (program) => (await import('./cli/commands/admin/set.ts')).registerSet(program)],
+  [
+    'admin reload',
+    async (program) => (await import('./cli/commands/admin/reload.ts')).registerReload(program),
+  ],
   [
     'admin upgrade',
-    async (program) => (await import('./cli/upgrade.ts')).registerUpgrade(program, settingsFor),
+    async (program) =>
+      (await import('./cli/commands/admin/upgrade.ts')).registerUpgrade(program, settingsFor),
   ],
-  ['admin domain', async (program) => (await import('./cli/domain.ts')).registerDomain(program)],
-  ['admin storage', async (program) => (await import('./cli/storage.ts')).registerStorage(program)],
-  ['admin scrub', async (program) => (await import('./cli/scrub.ts')).registerScrub(program)],
-  ['admin clock', async (program) => (await import('./cli/clock.ts')).registerClock(program)],
+  [
+    'admin domain',
+    async (program) => (await import('./cli/commands/admin/domain/index.ts')).registerDomain(program),
+  ],
+  [
+    'admin storage',
+    async (program) => (await import('./cli/commands/admin/storage/index.ts')).registerStorage(program),
+  ],
+  ['admin scrub', async (program) => (await import('./cli/commands/admin/scrub.ts')).registerScrub(program)],
+  [
+    'admin clock',
+    async (program) => (await import('./cli/commands/admin/clock/index.ts')).registerClock(program),
+  ],
   [
     'admin completion',
     async (program) =>
-      (await import('./cli/completion.ts')).registerCompletion(program, () => programFor([])),
+      (await import('./cli/commands/admin/completion.ts')).registerCompletion(program, () => programFor([])),
   ],
 ]);
 
@@ -266,22 +309,23 @@ export async function programFor(words: readonly string[]): Promise<Command> {
   const program = addVersionFlag(newProgram(), words);
   // Commander prints the version before it looks for a command.
   if (words.includes('--version') && !words.includes('--')) return program;
-  const layout = isServe ? undefined : await import('./cli/help/layout.ts');
+  const layout = isServe ? undefined : await import('./cli/terminal/help-layout.ts');
   if (layout !== undefined) program.configureHelp(layout.helpLayout);
   await registerCommands(program, commands, words, layout?.HEADINGS);
   if (words.some((word) => ['help', '-h', '--help', '--help-all'].includes(word)))
-    (await import('./cli/help/add-examples.ts')).addExamples(program);
-  if (!isServe) await (await import('./cli/help/guesses.ts')).addGuessHint(program, words);
+    (await import('./cli/program/add-examples.ts')).addExamples(program);
+  if (!isServe) await (await import('./cli/program/guesses.ts')).addGuessHint(program, words);
   return program;
 }
 
 const program = await programFor(argv.slice(2));
-if (process.platform === 'win32') (await import('./cli/server-commands.ts')).refuseServerCommands(program);
+if (process.platform === 'win32')
+  (await import('./cli/program/server-commands.ts')).refuseServerCommands(program);
 resolveDataFolders(program, (given) => settingsFor(given).data);
 if (isServe) process.exitCode = await runProgram(program, argv, env);
 else {
-  using _ = (await import('./cli/partial-changes.ts')).reportPartialChanges(program);
-  const { resolveAccountNames } = await import('./cli/id-arguments.ts');
-  resolveAccountNames(program, () => import('./cli/operator-client.ts'));
+  using _ = (await import('./cli/terminal/partial-changes.ts')).reportPartialChanges(program);
+  const { resolveAccountNames } = await import('./cli/client/id-arguments.ts');
+  resolveAccountNames(program, () => import('./cli/client/operator-client.ts'));
   process.exitCode = await runProgram(program, argv, env);
 }

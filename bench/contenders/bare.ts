@@ -1,5 +1,5 @@
-import { benchPath } from '../paths.ts';
-import type { Contender } from './contender.ts';
+import type { Contender } from '../harness/contender.ts';
+import { benchPath } from '../harness/paths.ts';
 
 export const bare: Contender = {
   name: 'bare',

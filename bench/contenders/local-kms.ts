@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
-import { runToEnd } from '../child.ts';
-import { benchPath } from '../paths.ts';
-import { anyCredentials, type Contender } from './contender.ts';
+import { runToEnd } from '../harness/child.ts';
+import { anyCredentials, type Contender } from '../harness/contender.ts';
+import { benchPath } from '../harness/paths.ts';
 
 const version = 'v0.0.0-20260228092603-2a5e92d09ab6';
 const folder = benchPath('.cache', `local-kms-${version}`);

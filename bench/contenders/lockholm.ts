@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { lockholmMain } from '../../test/support/environment.ts';
-import { projectPath } from '../paths.ts';
-import type { Credentials } from '../requests.ts';
-import type { Contender } from './contender.ts';
+import type { Contender } from '../harness/contender.ts';
+import { projectPath } from '../harness/paths.ts';
+import type { Credentials } from '../harness/requests.ts';
 
 /** A setting of the AWS credentials file's first profile. */
 const setting = (text: string, name: string): string => {

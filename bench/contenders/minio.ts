@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { runToEnd } from '../child.ts';
-import type { Contender } from './contender.ts';
+import { runToEnd } from '../harness/child.ts';
+import type { Contender } from '../harness/contender.ts';
 
 /** MinIO rejects a secret as short as the one in `anyCredentials`. */
 const credentials = { accessKeyId: 'bench', secretAccessKey: 'bench-secret' };

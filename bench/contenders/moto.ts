@@ -1,6 +1,6 @@
-import { runToEnd } from '../child.ts';
-import { benchPath, projectPath } from '../paths.ts';
-import { anyCredentials, type Contender } from './contender.ts';
+import { runToEnd } from '../harness/child.ts';
+import { anyCredentials, type Contender } from '../harness/contender.ts';
+import { benchPath, projectPath } from '../harness/paths.ts';
 
 const venv = benchPath('.cache', 'moto');
 

@@ -1,5 +1,5 @@
-import { benchPath } from '../paths.ts';
-import { anyCredentials, type Contender } from './contender.ts';
+import { anyCredentials, type Contender } from '../harness/contender.ts';
+import { benchPath } from '../harness/paths.ts';
 
 const PLAIN = 'plain-file-server.ts';
 

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { runToEnd } from '../child.ts';
-import { anyCredentials, type Contender } from './contender.ts';
+import { runToEnd } from '../harness/child.ts';
+import { anyCredentials, type Contender } from '../harness/contender.ts';
 
 const { accessKeyId, secretAccessKey } = anyCredentials();
 

@@ -6,8 +6,8 @@ import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import { Extension, GeneralName, id_ce_subjectAltName, SubjectAlternativeName } from '@peculiar/asn1-x509';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { distinguishedName, issueCertificate } from '../../src/base/crypto/certificates.ts';
-import { benchPath } from '../paths.ts';
-import type { Command, Contender } from './contender.ts';
+import type { Command, Contender } from '../harness/contender.ts';
+import { benchPath } from '../harness/paths.ts';
 
 const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const subject = distinguishedName({ CN: 'Benchmark' });

@@ -5,9 +5,9 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { runToEnd } from '../child.ts';
-import type { Server } from '../server.ts';
-import type { Contender } from './contender.ts';
+import { runToEnd } from '../harness/child.ts';
+import type { Contender } from '../harness/contender.ts';
+import type { Server } from '../harness/server.ts';
 
 const TOKEN = 'bench';
 const START_MS = 20_000;

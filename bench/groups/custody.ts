@@ -3,11 +3,11 @@
  * identities.
  */
 import { Agent } from 'node:http';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
-import type { OperationName } from '../options.ts';
-import { call, type Input, send, type Target, textIn } from '../requests.ts';
-import { logProgress } from '../workbench.ts';
+import type { OperationName } from '../harness/options.ts';
+import { call, type Input, send, type Target, textIn } from '../harness/requests.ts';
+import { logProgress } from '../harness/workbench.ts';
 import type { Group, Trial } from './group.ts';
 
 const KEYS = 10_000;

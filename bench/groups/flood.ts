@@ -1,12 +1,12 @@
 /** Measures one account's Encrypt while another sends its most expensive calls on 256 connections. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
-import { form, hostileCalls } from '../hostile-calls.ts';
-import { createTaggedVolumes, custodyQuestion } from '../hostile-reads.ts';
-import { measureTurn, spanOf } from '../measure.ts';
-import { call, textIn, wireRequest } from '../requests.ts';
-import { makeKey, makeWorkload } from '../workload.ts';
+import { form, hostileCalls } from '../harness/hostile-calls.ts';
+import { createTaggedVolumes, custodyQuestion } from '../harness/hostile-reads.ts';
+import { measureTurn, spanOf } from '../harness/measure.ts';
+import { call, textIn, wireRequest } from '../harness/requests.ts';
+import { makeKey, makeWorkload } from '../harness/workload.ts';
 import type { Group, Subject } from './group.ts';
 import { kmsSubject } from './kms-subjects.ts';
 

@@ -2,9 +2,9 @@
  * A group compares contenders on the same operations. One of them is the yardstick, the baseline for the
  * ratios.
  */
-import type { Measurement } from '../measure.ts';
-import type { OperationName } from '../options.ts';
-import type { Workbench } from '../workbench.ts';
+import type { Measurement } from '../harness/measure.ts';
+import type { OperationName } from '../harness/options.ts';
+import type { Workbench } from '../harness/workbench.ts';
 
 export interface Subject {
   readonly name: string;

@@ -5,11 +5,11 @@
 
 import type { MaybePromise } from '../../src/base/scheduling/maybe-promise.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
-import { peakMib } from '../cpu.ts';
-import { type HostileCall, hostileCalls, senderOf } from '../hostile-calls.ts';
-import { hostileReads } from '../hostile-reads.ts';
-import { kmsMessage, type Target } from '../requests.ts';
-import { median } from '../results.ts';
+import { peakMib } from '../harness/cpu.ts';
+import { type HostileCall, hostileCalls, senderOf } from '../harness/hostile-calls.ts';
+import { hostileReads } from '../harness/hostile-reads.ts';
+import { kmsMessage, type Target } from '../harness/requests.ts';
+import { median } from '../harness/results.ts';
 import type { Group, Subject } from './group.ts';
 
 const harmless: HostileCall = { name: 'harmless', answer: /^200/, prepare: () => kmsMessage('ListKeys', {}) };

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { userRoles } from '../../src/keys/hsm/protocol/values.ts';
 import { HsmUser } from '../../test/support/cloudhsm.ts';
 import { lockholm } from '../contenders/lockholm.ts';
-import type { Server } from '../server.ts';
-import type { Workbench } from '../workbench.ts';
+import type { Server } from '../harness/server.ts';
+import type { Workbench } from '../harness/workbench.ts';
 
 export const CRYPTO_USER_ROLE = userRoles.indexOf('crypto-user');
 

@@ -1,10 +1,10 @@
 import { keyUsages } from '../../src/keys/hsm/protocol/values.ts';
 import { HSM_PORT } from '../../test/support/cloudhsm.ts';
-import type { HsmPlan, SoftHsmPlan } from '../load-contract.ts';
-import { measureTurn, spanOf } from '../measure.ts';
-import type { SizeName } from '../options.ts';
-import { installSoftHsm, type SoftHsm, withTokenFolder } from '../softhsm.ts';
-import { logProgress, type Workbench } from '../workbench.ts';
+import type { HsmPlan, SoftHsmPlan } from '../harness/load-contract.ts';
+import { measureTurn, spanOf } from '../harness/measure.ts';
+import type { SizeName } from '../harness/options.ts';
+import { installSoftHsm, type SoftHsm, withTokenFolder } from '../harness/softhsm.ts';
+import { logProgress, type Workbench } from '../harness/workbench.ts';
 import type { Group, Subject, Trial } from './group.ts';
 import { CRYPTO_USER_ROLE, startWithHsmUser } from './hsm-user.ts';
 

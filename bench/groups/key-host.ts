@@ -1,11 +1,11 @@
 /** Compares a server that has a key host with a default one. The key host's CPU time counts too. */
 import { randomBytes } from 'node:crypto';
 import { startKeyHost } from '../../test/support/key-host.ts';
-import type { Contender } from '../contenders/contender.ts';
 import { credentialsIn, lockholm, programIn } from '../contenders/lockholm.ts';
-import type { Input, Target } from '../requests.ts';
-import type { Workbench } from '../workbench.ts';
-import { makeKey, makeWorkload } from '../workload.ts';
+import type { Contender } from '../harness/contender.ts';
+import type { Input, Target } from '../harness/requests.ts';
+import type { Workbench } from '../harness/workbench.ts';
+import { makeKey, makeWorkload } from '../harness/workload.ts';
 import type { Group, Subject, Trial } from './group.ts';
 import { type KmsSubject, kmsSubject, kmsTrials } from './kms-subjects.ts';
 

@@ -4,13 +4,13 @@
  */
 import { randomBytes } from 'node:crypto';
 import { bare } from '../contenders/bare.ts';
-import type { Contender } from '../contenders/contender.ts';
 import { localKms } from '../contenders/local-kms.ts';
 import { lockholm } from '../contenders/lockholm.ts';
 import { moto } from '../contenders/moto.ts';
-import { call, type Input, type Target } from '../requests.ts';
-import type { Workbench } from '../workbench.ts';
-import { makeKey } from '../workload.ts';
+import type { Contender } from '../harness/contender.ts';
+import { call, type Input, type Target } from '../harness/requests.ts';
+import type { Workbench } from '../harness/workbench.ts';
+import { makeKey } from '../harness/workload.ts';
 import type { Group, Subject, Trial } from './group.ts';
 import { kmsSubject } from './kms-subjects.ts';
 

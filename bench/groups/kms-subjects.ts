@@ -1,8 +1,8 @@
 /** Measurements of servers that implement the KMS API. */
-import { measureTurn, spanOf } from '../measure.ts';
-import type { Input, Target } from '../requests.ts';
-import type { Workbench } from '../workbench.ts';
-import { kmsOperations, signedRequests, type Workload } from '../workload.ts';
+import { measureTurn, spanOf } from '../harness/measure.ts';
+import type { Input, Target } from '../harness/requests.ts';
+import type { Workbench } from '../harness/workbench.ts';
+import { kmsOperations, signedRequests, type Workload } from '../harness/workload.ts';
 import type { Subject, Trial } from './group.ts';
 
 export interface KmsSubject {

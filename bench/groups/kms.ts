@@ -1,12 +1,12 @@
 import { bare } from '../contenders/bare.ts';
-import type { Contender } from '../contenders/contender.ts';
 import { localKms } from '../contenders/local-kms.ts';
 import { lockholm, lockholmWithBackup } from '../contenders/lockholm.ts';
 import { moto } from '../contenders/moto.ts';
 import { prepareTransit, vault } from '../contenders/vault.ts';
-import { measureTurn, spanOf } from '../measure.ts';
-import type { Workbench } from '../workbench.ts';
-import { dummyWorkload, kmsOperations, makeKey, makeWorkload, PLAINTEXT_BYTES } from '../workload.ts';
+import type { Contender } from '../harness/contender.ts';
+import { measureTurn, spanOf } from '../harness/measure.ts';
+import type { Workbench } from '../harness/workbench.ts';
+import { dummyWorkload, kmsOperations, makeKey, makeWorkload, PLAINTEXT_BYTES } from '../harness/workload.ts';
 import type { Group, Trial } from './group.ts';
 import { type KmsSubject, kmsTrials } from './kms-subjects.ts';
 

@@ -10,9 +10,9 @@ import { createEncoder } from '../../src/server/platform/audit/event.ts';
 import { lockholmEvent } from '../../src/server/platform/audit/lockholm-event.ts';
 import { LogSearch } from '../../src/server/services/cloudtrail/search.ts';
 import { openJournal } from '../../test/support/journal.ts';
-import type { OperationName } from '../options.ts';
-import { benchPath } from '../paths.ts';
-import { logProgress, type Workbench } from '../workbench.ts';
+import type { OperationName } from '../harness/options.ts';
+import { benchPath } from '../harness/paths.ts';
+import { logProgress, type Workbench } from '../harness/workbench.ts';
 import type { Group, Trial } from './group.ts';
 
 const ENTRIES = 1_000_000;

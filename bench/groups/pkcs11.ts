@@ -9,11 +9,11 @@ import { clientModule, reachCluster, reachSoftHsm } from '../../test/support/p11
 import { skipWithout } from '../../test/support/programs.ts';
 import { createToken } from '../../test/support/tokens.ts';
 import { credentialsIn } from '../contenders/lockholm.ts';
-import type { SigningPlan } from '../load-contract.ts';
-import { type Measured, measureTurn, spanOf } from '../measure.ts';
-import type { Server } from '../server.ts';
-import { installSoftHsm } from '../softhsm.ts';
-import { makeKey, makeWorkload } from '../workload.ts';
+import type { SigningPlan } from '../harness/load-contract.ts';
+import { type Measured, measureTurn, spanOf } from '../harness/measure.ts';
+import type { Server } from '../harness/server.ts';
+import { installSoftHsm } from '../harness/softhsm.ts';
+import { makeKey, makeWorkload } from '../harness/workload.ts';
 import type { Group, Subject } from './group.ts';
 import { CRYPTO_USER_ROLE, startWithHsmUser } from './hsm-user.ts';
 import { makeCluster, makeStore } from './key-store.ts';

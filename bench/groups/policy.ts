@@ -8,7 +8,7 @@ import { callerByArn } from '../../src/policy/caller.ts';
 import { type CompiledPolicy, compilePolicy } from '../../src/policy/compile.ts';
 import { decide, type Policies } from '../../src/policy/decide.ts';
 import { readPolicy } from '../../src/policy/document.ts';
-import type { Measurement } from '../measure.ts';
+import type { Measurement } from '../harness/measure.ts';
 import type { Group, Subject } from './group.ts';
 
 const ACCOUNT = '123456789012';

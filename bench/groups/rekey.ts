@@ -2,11 +2,11 @@
 import { randomBytes } from 'node:crypto';
 import { Agent } from 'node:http';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
-import { cpuSeconds } from '../cpu.ts';
-import { type Measurement, measureTurn, spanOf } from '../measure.ts';
-import { s3Message, send, type Target, wireRequest } from '../requests.ts';
-import { logProgress } from '../workbench.ts';
-import { makeKey } from '../workload.ts';
+import { cpuSeconds } from '../harness/cpu.ts';
+import { type Measurement, measureTurn, spanOf } from '../harness/measure.ts';
+import { s3Message, send, type Target, wireRequest } from '../harness/requests.ts';
+import { logProgress } from '../harness/workbench.ts';
+import { makeKey } from '../harness/workload.ts';
 import type { Group, Subject, Trial } from './group.ts';
 
 const COPY = 'copy-object';

@@ -1,11 +1,11 @@
 /** Lists all versions of many keys, as backup and mirroring tools do. */
 import { hash } from 'node:crypto';
 import { Agent } from 'node:http';
-import { measureTurn, spanOf } from '../measure.ts';
-import { s3Message, send, wireRequest } from '../requests.ts';
-import { logProgress } from '../workbench.ts';
+import { measureTurn, spanOf } from '../harness/measure.ts';
+import { s3Message, send, wireRequest } from '../harness/requests.ts';
+import { logProgress } from '../harness/workbench.ts';
 import type { Trial } from './group.ts';
-import type { Bucket } from './s3.ts';
+import type { Bucket } from './s3-bucket.ts';
 
 const KEYS = 100_000;
 /** Keys that are overwritten, so that they have an older version. */

@@ -1,19 +1,20 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assertDefined } from '../../src/base/ids.ts';
-import { runToEnd } from '../child.ts';
-import type { Contender } from '../contenders/contender.ts';
 import { lockholm, lockholmWithBackup } from '../contenders/lockholm.ts';
 import { minio, minioWithSseS3 } from '../contenders/minio.ts';
 import { floor, plainFiles, plainSynced } from '../contenders/plain-files.ts';
 import { seaweedFs, seaweedFsWithSseS3 } from '../contenders/seaweedfs.ts';
-import { cpuSeconds } from '../cpu.ts';
-import { measureTurn, spanOf } from '../measure.ts';
-import type { OperationName, SizeName } from '../options.ts';
-import { type Message, s3Message, send, type Target, wireRequest } from '../requests.ts';
-import { logProgress, type Workbench } from '../workbench.ts';
-import { makeKey } from '../workload.ts';
+import { runToEnd } from '../harness/child.ts';
+import type { Contender } from '../harness/contender.ts';
+import { cpuSeconds } from '../harness/cpu.ts';
+import { measureTurn, spanOf } from '../harness/measure.ts';
+import type { OperationName, SizeName } from '../harness/options.ts';
+import { s3Message, send, wireRequest } from '../harness/requests.ts';
+import { logProgress, type Workbench } from '../harness/workbench.ts';
+import { makeKey } from '../harness/workload.ts';
 import type { Group, Subject, Trial } from './group.ts';
+import { type Bucket } from './s3-bucket.ts';
 import { listTrial } from './s3-lists.ts';
 
 const SYNCED = plainSynced.name;
@@ -21,15 +22,6 @@ const SSE_S3 = 'sse-s3';
 const SSE_KMS = 'sse-kms';
 const ENCRYPTION = 'x-amz-server-side-encryption';
 export const SSE_S3_HEADERS = { [ENCRYPTION]: 'AES256' };
-
-/** A bucket on one of the servers, with the headers that select the encryption of its objects. */
-export interface Bucket {
-  readonly name: string;
-  readonly pid: number;
-  readonly target: Target;
-  readonly headers: Message['headers'];
-  readonly isS3: boolean;
-}
 
 export interface Size {
   readonly name: SizeName;

@@ -2,7 +2,7 @@
  * Measures whether slow calls delay fast ones: Encrypt with and without concurrent RSA key pair generation.
  */
 import { lockholm } from '../contenders/lockholm.ts';
-import { makeKey, makeWorkload } from '../workload.ts';
+import { makeKey, makeWorkload } from '../harness/workload.ts';
 import type { Group, Subject } from './group.ts';
 import { kmsSubject } from './kms-subjects.ts';
 

@@ -15,9 +15,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NbdClient, type NbdTarget } from '../../test/support/nbd-client.ts';
 import { newVolume, startVolumeProcess } from '../../test/support/volume-host.ts';
-import { runFio } from '../fio.ts';
-import { freePort } from '../server.ts';
-import type { Workbench } from '../workbench.ts';
+import { runFio } from '../harness/fio.ts';
+import { freePort } from '../harness/server.ts';
+import type { Workbench } from '../harness/workbench.ts';
 import type { Group, Trial } from './group.ts';
 
 const NBDKIT = 'nbdkit';

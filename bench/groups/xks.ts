@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
 import { lockholmMain, programEnvironment } from '../../test/support/environment.ts';
 import { type ProxyFile, requestMetadata } from '../../test/support/xks.ts';
-import type { Contender } from '../contenders/contender.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
-import { measureTurn, spanOf } from '../measure.ts';
-import { kmsMessage, type Message, type Target, wireRequest } from '../requests.ts';
-import { freePort } from '../server.ts';
+import type { Contender } from '../harness/contender.ts';
+import { measureTurn, spanOf } from '../harness/measure.ts';
+import { kmsMessage, type Message, type Target, wireRequest } from '../harness/requests.ts';
+import { freePort } from '../harness/server.ts';
 import type { Group, Subject } from './group.ts';
 
 const YARDSTICK = 'kms-with-tls';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { cpuSeconds } from '../../bench/cpu.ts';
-import type { Measurement } from '../../bench/measure.ts';
-import { readOptions, UsageError } from '../../bench/options.ts';
-import { median, summarise } from '../../bench/results.ts';
+import { cpuSeconds } from '../../bench/harness/cpu.ts';
+import type { Measurement } from '../../bench/harness/measure.ts';
+import { readOptions, UsageError } from '../../bench/harness/options.ts';
+import { median, summarise } from '../../bench/harness/results.ts';
 
 const turn = (requestsPerSecond: number, more: Partial<Measurement> = {}): Measurement => ({
   seconds: 1,

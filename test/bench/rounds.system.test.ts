@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { checkOut, compareGroup, renderComparison } from '../../bench/against.ts';
 import type { Group, Subject } from '../../bench/groups/group.ts';
-import type { Measurement } from '../../bench/measure.ts';
-import { type Options, readOptions } from '../../bench/options.ts';
+import type { Measurement } from '../../bench/harness/measure.ts';
+import { type Options, readOptions } from '../../bench/harness/options.ts';
+import { Workbench } from '../../bench/harness/workbench.ts';
 import { renderReport } from '../../bench/render.ts';
 import { measureGroup } from '../../bench/rounds.ts';
-import { Workbench } from '../../bench/workbench.ts';
 
 const optionsOf = (...args: readonly string[]): Options => {
   const options = readOptions(args, { group: ['ours'] });

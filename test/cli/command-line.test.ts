@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { withTarget } from '../../src/cli/command-line.ts';
+import { withTarget } from '../../src/cli/client/command-line.ts';
 
 test('a printed command gets those flags of the current one that it accepts', () => {
   const tenant = { profile: 'a $&' };

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { lockholmVersion } from '../../src/base/files/version.ts';
-import { requireNode } from '../../src/cli/program.ts';
+import { requireNode } from '../../src/cli/program/program.ts';
 import { schedule } from '../../src/server/platform/jobs/job-runner.ts';
 import type { OperatorOutput } from '../../src/server/platform/service/operator/api.ts';
 import { lockholm } from '../support/command-line.ts';

@@ -4,9 +4,9 @@ import { chmodSync, mkdirSync, mkdtempDisposableSync, rmSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type Checkup, examine } from '../../src/cli/doctor/check.ts';
-import { runChecks } from '../../src/cli/doctor.ts';
-import { registerSet } from '../../src/cli/set.ts';
+import { registerSet } from '../../src/cli/commands/admin/set.ts';
+import { type Checkup, examine } from '../../src/cli/commands/doctor/check.ts';
+import { runChecks } from '../../src/cli/commands/doctor/index.ts';
 import type { Status } from '../../src/server/operator/operations/get-status.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
 import { inThisProcess } from '../support/command-line.ts';

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { eventLine } from '../../src/cli/audit/line.ts';
-import { theftText } from '../../src/cli/custody/theft-text.ts';
-import { auditLine } from '../../src/cli/hsm/audit/list.ts';
-import { requestText } from '../../src/cli/hsm/quorum/request-text.ts';
+import { eventLine } from '../../src/cli/commands/audit/line.ts';
+import { theftText } from '../../src/cli/commands/custody/theft-text.ts';
+import { auditLine } from '../../src/cli/commands/hsm/audit/list.ts';
+import { requestText } from '../../src/cli/commands/hsm/quorum/request-text.ts';
 import type { Action } from '../../src/keys/hsm/protocol/quorum.ts';
 
 /** Two spaces separate the columns of a line, and many of them make a terminal begin the next line. */

@@ -5,10 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { decryptBytes } from '../../src/base/crypto/age.ts';
-import { readRecoveryKey } from '../../src/cli/hsm/recovery-key.ts';
-import { keysText, openNewestBackup } from '../../src/cli/key-store/newest-backup.ts';
-import type { ClusterSecrets } from '../../src/cli/key-store/secrets.ts';
-import { type BackupOptions, chooseBackupTarget } from '../../src/cli/machine/tenant/backup-target.ts';
+import { keysText, openNewestBackup } from '../../src/cli/commands/key-store/newest-backup.ts';
+import type { ClusterSecrets } from '../../src/cli/commands/key-store/secrets.ts';
+import {
+  type BackupOptions,
+  chooseBackupTarget,
+} from '../../src/cli/commands/machine/tenant/backup-target.ts';
+import { readRecoveryKey } from '../../src/cli/hsm-client/recovery-key.ts';
 import { checkBackup } from '../../src/keys/hsm/client/backup.ts';
 import vectors from '../vectors/hsm-image.json' with { type: 'json' };
 

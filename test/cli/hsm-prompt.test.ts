@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
-import { ask, askHidden } from '../../src/cli/hsm/prompt.ts';
+import { ask, askHidden } from '../../src/cli/terminal/prompt.ts';
 
 function terminal(isTTY = true) {
   const output = new PassThrough();

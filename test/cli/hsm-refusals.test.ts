@@ -1,7 +1,7 @@
 /** Refusals of the commands for quorums and restores that need a real HSM. */
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
-import { registerKeyStore } from '../../src/cli/key-store.ts';
+import { registerKeyStore } from '../../src/cli/commands/key-store/index.ts';
 import { addressText } from '../../src/keys/hsm/client/address.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { requestText } from '../../src/cli/hsm/quorum/request-text.ts';
+import { requestText } from '../../src/cli/commands/hsm/quorum/request-text.ts';
 import type { Action, KeyShown } from '../../src/keys/hsm/protocol/quorum.ts';
 
 const key: KeyShown = {

@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { after, test } from 'node:test';
-import { completeAnswers, readAnswers } from '../../src/cli/init/answers.ts';
-import { filesBeside } from '../../src/cli/init/layout.ts';
-import { planServer } from '../../src/cli/init/plan.ts';
-import { requireSameAnswers } from '../../src/cli/init/preflight.ts';
-import { checkUnitText } from '../../src/cli/init/routine-checks.ts';
-import { unitText } from '../../src/cli/init/service.ts';
+import { filesBeside } from '../../src/cli/installation/layout.ts';
+import { completeAnswers, readAnswers } from '../../src/cli/setup/answers.ts';
+import { planServer } from '../../src/cli/setup/plan.ts';
+import { requireSameAnswers } from '../../src/cli/setup/preflight.ts';
+import { checkUnitText } from '../../src/cli/setup/routine-checks.ts';
+import { unitText } from '../../src/cli/setup/service.ts';
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-init-defaults-')));
 after(() => rmSync(cwd, { recursive: true, force: true }));

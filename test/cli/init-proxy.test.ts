@@ -4,9 +4,9 @@ import { chmodSync, mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { layoutFor } from '../../src/cli/init/layout.ts';
-import { directHosts } from '../../src/cli/init/proxy.ts';
-import { draftRestore } from '../../src/cli/init/restore-plan.ts';
+import { draftRestore } from '../../src/cli/commands/init/restore-plan.ts';
+import { layoutFor } from '../../src/cli/installation/layout.ts';
+import { directHosts } from '../../src/cli/setup/proxy.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
 
 test('a proxy that is added for SSO does not apply to the other dependencies', () => {

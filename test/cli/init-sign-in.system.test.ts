@@ -10,7 +10,7 @@ import { parse } from 'yaml';
 import { createFetch } from '../../src/base/net/fetch.ts';
 import { DIRECT } from '../../src/base/net/outgoing.ts';
 import { landlockAbi } from '../../src/base/processes/landlock.ts';
-import { createCompany } from '../../src/cli/init/company.ts';
+import { createCompany } from '../../src/cli/setup/company.ts';
 import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
 import { lockholm } from '../support/command-line.ts';

@@ -18,7 +18,7 @@ import { startKeyHost } from '../support/key-host.ts';
 import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 
-// Subjects: src/cli/init src/cli/seal
+// Subjects: src/cli/commands/init src/cli/commands/seal
 
 await requirePrograms('postgres');
 let cwd = '';

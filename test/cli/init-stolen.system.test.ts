@@ -34,7 +34,7 @@ import {
   S3Client,
   S3ServiceException,
 } from '@aws-sdk/client-s3';
-import { askServer, callOperator } from '../../src/cli/operator-client.ts';
+import { askServer, callOperator } from '../../src/cli/client/operator-client.ts';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import {
   type AwsCredentials,
@@ -47,7 +47,7 @@ import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { rounds } from '../support/random.ts';
 
-// Subjects: src/cli/init src/cli/account src/server/backup/restore/ src/server/rotation/
+// Subjects: src/cli/commands/init src/cli/commands/account src/server/backup/restore/ src/server/rotation/
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-stolen-')));
 const at = (path: string): string => join(cwd, path);

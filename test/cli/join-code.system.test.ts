@@ -12,9 +12,9 @@ import {
   encryptToRecipient,
   recipientOf,
 } from '../../src/base/crypto/age.ts';
-import { ApiClient } from '../../src/cli/api-client.ts';
-import { parseJoinFile } from '../../src/cli/login/join.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { ApiClient } from '../../src/cli/client/api-client.ts';
+import { callOperator } from '../../src/cli/client/operator-client.ts';
+import { parseJoinFile } from '../../src/cli/commands/login/join.ts';
 import { joinCodeOf } from '../../src/server/operator/accounts/join-file.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved } from '../support/custodians.ts';

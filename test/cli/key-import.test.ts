@@ -1,8 +1,8 @@
 /** Key material is wrapped only for a server that the connection authenticates. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ApiClient } from '../../src/cli/api-client.ts';
-import { requireAuthenticServer } from '../../src/cli/key/material.ts';
+import type { ApiClient } from '../../src/cli/client/api-client.ts';
+import { requireAuthenticServer } from '../../src/cli/client/key-material.ts';
 import { lockholm } from '../support/command-line.ts';
 
 for (const [name, args] of Object.entries({

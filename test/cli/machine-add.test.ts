@@ -9,10 +9,10 @@ import { type TestContext, test } from 'node:test';
 import type { Command } from 'commander';
 import { parse } from 'yaml';
 import { JsonLog } from '../../src/base/log.ts';
-import { registerAdd } from '../../src/cli/machine/add.ts';
-import { registerCode } from '../../src/cli/machine/code.ts';
-import { loadSettingsFile } from '../../src/cli/machine/settings.ts';
-import { registerSet } from '../../src/cli/set.ts';
+import { registerSet } from '../../src/cli/commands/admin/set.ts';
+import { registerAdd } from '../../src/cli/commands/machine/add.ts';
+import { registerCode } from '../../src/cli/commands/machine/code.ts';
+import { loadSettingsFile } from '../../src/cli/installation/machine-settings.ts';
 import { createCode } from '../../src/keys/hosts/admission.ts';
 import {
   HSM_HOST,

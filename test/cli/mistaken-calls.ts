@@ -1,5 +1,5 @@
-import { writeRequest } from '../../src/cli/custodians/request.ts';
-import { askServer, callOperator } from '../../src/cli/operator-client.ts';
+import { writeRequest } from '../../src/cli/client/approval-request.ts';
+import { askServer, callOperator } from '../../src/cli/client/operator-client.ts';
 
 export async function mistakenCalls(data: string, name: string | undefined): Promise<void> {
   const AccountId = '111122223333';

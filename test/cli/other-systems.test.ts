@@ -1,12 +1,12 @@
 /** The parts of the client commands that differ on Windows and macOS. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { registerConsole } from '../../src/cli/console.ts';
-import { quoteForProfile } from '../../src/cli/login/launcher.ts';
-import { browserCommand } from '../../src/cli/open-browser.ts';
-import { quoteForPowerShell } from '../../src/cli/output.ts';
-import { newProgram } from '../../src/cli/program.ts';
-import { refuseServerCommands } from '../../src/cli/server-commands.ts';
+import { registerConsole } from '../../src/cli/commands/console.ts';
+import { quoteForProfile } from '../../src/cli/commands/login/launcher.ts';
+import { newProgram } from '../../src/cli/program/program.ts';
+import { refuseServerCommands } from '../../src/cli/program/server-commands.ts';
+import { browserCommand } from '../../src/cli/terminal/open-browser.ts';
+import { quoteForPowerShell } from '../../src/cli/terminal/output.ts';
 import { assertRefused, scriptServer } from './scripted-server.ts';
 
 const HOSTILE_LINKS = ['file:///C:/evil.exe', 'ms-msdt:/id', '-a', 'https://a/$(evil)', 'https://a/?`evil`'];

@@ -11,9 +11,9 @@ import { after, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { promisify } from 'node:util';
 import { ProfileError } from '../../src/base/aws/profiles/errors.ts';
-import { loadProfile } from '../../src/cli/api-profile.ts';
-import { Failure } from '../../src/cli/failure.ts';
-import { resolveSource } from '../../src/cli/migrate/source-profile.ts';
+import { loadProfile } from '../../src/cli/client/api-profile.ts';
+import { resolveSource } from '../../src/cli/commands/migrate/source-profile.ts';
+import { Failure } from '../../src/cli/terminal/failure.ts';
 import { clients, serviceIdOf } from '../../src/custody/aws/collect/commands.ts';
 import { type AwsProfile, connectProfile, openProfile } from '../../src/custody/aws/collect/profile.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -21,7 +21,7 @@ import { temporaryFolder } from '../support/temporary-folder.ts';
 import { aws } from '../system/clients/environment.ts';
 import { CASES, type Case, CONFIG, type Reader, WORK } from './profile-cases.ts';
 
-// Subjects: src/base/aws/profiles/ src/cli/profile-credentials.ts
+// Subjects: src/base/aws/profiles/ src/cli/client/profile-credentials.ts
 await requirePrograms('python-clients');
 
 /** This STS names each session after its role and its caller. */

@@ -13,7 +13,8 @@ import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 
-// Subjects: src/server/custody/rekey/ src/cli/rekey.ts src/cli/key/ src/base/aws/rekey.ts src/policy/
+// Subjects: src/server/custody/rekey/ src/cli/commands/key/rekey.ts src/cli/commands/key/
+// src/base/aws/rekey.ts src/policy/
 await requirePrograms('python-clients', 'bash');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-rekey-preview-'));

@@ -1,7 +1,7 @@
 /** Which versions of a key `lockholm backup retrieve` writes, given the listings of both sides. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { needsVersioning, planKey } from '../../src/cli/backup/retrieve/plan.ts';
+import { needsVersioning, planKey } from '../../src/cli/commands/backup/retrieve/plan.ts';
 
 /** Oldest first. `a` is a version, `a'` a copy of it, and a name that begins with `-` a delete marker. */
 const listing = (names: string) =>

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { createIdentity } from '../../src/base/crypto/age.ts';
-import { readSecret } from '../../src/cli/hsm/secrets.ts';
-import { formatSecrets, parseSecrets } from '../../src/cli/hsm/secrets-file.ts';
-import { readAnchor } from '../../src/cli/hsm/selection.ts';
-import { readClusterSecrets } from '../../src/cli/key-store/secrets.ts';
+import { readClusterSecrets } from '../../src/cli/commands/key-store/secrets.ts';
+import { readAnchor } from '../../src/cli/hsm-client/selection.ts';
+import { readSecret } from '../../src/cli/terminal/secret-input.ts';
+import { formatSecrets, parseSecrets } from '../../src/cli/terminal/secrets-file.ts';
 import { HSM_UNLOCK_CODE } from '../../src/server/settings/hsm-variables.ts';
 
 const clusterId = 'cluster-aaaaaaaaaaa';

@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import type { HsmMachine } from '../../src/base/aws/shapes/lockholm.ts';
 import { createIdentity, encryptToRecipient, recipientOf } from '../../src/base/crypto/age.ts';
-import { registerAccount } from '../../src/cli/account.ts';
-import { ApiFailure } from '../../src/cli/api-client.ts';
-import { registerCustody } from '../../src/cli/custody.ts';
+import { ApiFailure } from '../../src/cli/client/api-client.ts';
+import { registerAccount } from '../../src/cli/commands/account/index.ts';
+import { registerCustody } from '../../src/cli/commands/custody/index.ts';
 import { OWN_HARDWARE } from '../../src/custody/laws.ts';
 import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 

@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { ApiClient } from '../../src/cli/api-client.ts';
-import { anchorPath, listClusterProfiles, rememberHsm } from '../../src/cli/hsm/cluster-profile.ts';
-import { withTaskLock } from '../../src/cli/task.ts';
+import { ApiClient } from '../../src/cli/client/api-client.ts';
+import { withTaskLock } from '../../src/cli/client/task.ts';
+import { anchorPath, listClusterProfiles, rememberHsm } from '../../src/cli/hsm-client/cluster-profile.ts';
 
 // Own process: it changes the environment.
 

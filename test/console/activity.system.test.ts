@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { lockholm } from '../support/command-line.ts';
 import { apiOf, checkPage, goTo, startConsole } from '../support/console.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';

@@ -1,11 +1,11 @@
 /**
- * The types of a command's options come from its flags (src/cli/options.ts). These rules keep them from being
- * bypassed.
+ * The types of a command's options come from its flags (src/cli/terminal/options.ts). These rules keep them
+ * from being bypassed.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Command } from 'commander';
-import { type OptionsOf, optionGroup } from '../../src/cli/options.ts';
+import { type OptionsOf, optionGroup } from '../../src/cli/terminal/options.ts';
 import { codeOnly, read, sourceFiles } from './source.ts';
 
 const filesWhere = (breaksRule: (code: string) => boolean): readonly string[] =>
@@ -50,11 +50,11 @@ test('no interface repeats the flags of a command', () => {
     filesWhere((code) => /\binterface \w*Options\b|\btype \w*Options = \{/.test(code)),
     [
       // Commands check that they have a flag for each member of these two.
-      'src/cli/audit/filter.ts',
-      'src/cli/volume/link.ts',
+      'src/cli/commands/audit/filter.ts',
+      'src/cli/commands/volume/link.ts',
       // These two are not about flags.
-      'src/cli/hsm-bridge/cluster.ts',
-      'src/cli/init/restore.ts',
+      'src/cli/pkcs11-bridge/cluster.ts',
+      'src/cli/commands/init/restore.ts',
     ].toSorted(),
   );
 });
@@ -62,7 +62,11 @@ test('no interface repeats the flags of a command', () => {
 test('only code that serves many commands asserts the type of their options', () => {
   assert.deepEqual(
     filesWhere((code) => /\.opts(?:WithGlobals)?(?:<|\(\) as )/.test(code)),
-    ['src/cli/backup/bucket.ts', 'src/cli/hsm/profile-defaults.ts', 'src/cli/id-arguments.ts'],
+    [
+      'src/cli/commands/backup/bucket.ts',
+      'src/cli/hsm-client/profile-defaults.ts',
+      'src/cli/client/id-arguments.ts',
+    ],
   );
 });
 

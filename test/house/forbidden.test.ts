@@ -97,7 +97,7 @@ const rules: readonly Rule[] = [
       'base/processes/launch.ts',
       'base/processes/ruleset.ts',
       'server/supervisor/front-sandbox.ts',
-      'cli/init/preflight.ts',
+      'cli/setup/preflight.ts',
     ],
     catches: ['spawn(process.execPath, args)', 'return [process.execPath, main]', 'fork(program)'],
   },
@@ -147,8 +147,8 @@ const rules: readonly Rule[] = [
       'keys/hsm/protocol/error-details.ts',
       // Errors of AWS, of its SDK, and of other S3 stores.
       'custody/aws/collect/',
-      'cli/migrate/objects/errors.ts',
-      'cli/migrate/sides.ts',
+      'cli/commands/migrate/objects/errors.ts',
+      'cli/commands/migrate/sides.ts',
       // Errors of the PostgreSQL driver.
       'server/platform/database/postgres/failures.ts',
       // It removes a caller's ARN from a message, whatever the message says.

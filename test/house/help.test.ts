@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import type { CommandUnknownOpts as Command } from 'commander';
-import { addExamples, examples } from '../../src/cli/help/add-examples.ts';
-import { GUESSES } from '../../src/cli/help/guesses.ts';
-import { FOR_PROVIDERS } from '../../src/cli/help/layout.ts';
-import { INIT_HEADINGS } from '../../src/cli/init/help-groups.ts';
+import { addExamples, examples } from '../../src/cli/program/add-examples.ts';
+import { GUESSES } from '../../src/cli/program/guesses.ts';
+import { FOR_PROVIDERS } from '../../src/cli/terminal/help-layout.ts';
+import { INIT_HEADINGS } from '../../src/cli/terminal/init-help-groups.ts';
 
 // Own process: it runs the entry point of the command line.
 

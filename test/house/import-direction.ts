@@ -20,6 +20,17 @@ export const folders: Readonly<Record<string, readonly string[]>> = {
  */
 const layers: Readonly<Record<string, readonly string[]>> = {
   'keys/': ['algorithms/', 'pkcs11/', 'engine/', 'hsm/', 'seal/', 'hosts/', 'hsm-host/', 'volume-host/'],
+  'cli/': [
+    'terminal/',
+    'installation/',
+    'program/',
+    'client/',
+    'hsm-client/',
+    'pkcs11-bridge/',
+    'setup/',
+    'off-site-backup/',
+    'commands/',
+  ],
   'server/': [
     'platform/database/',
     'platform/jobs/',
@@ -32,8 +43,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...services.map(({ name }) => `services/${name}/`),
     'services/',
     'settings/',
-    // The log's tree and the backup read the history. The rest of recovery/ reads the backup.
-    'recovery/history/',
+    'history/',
     'log-tree/',
     'rotation/',
     'backup/',

@@ -42,31 +42,69 @@ const loadedBy = (path: string): string[] =>
     .filter((to) => to.startsWith('.'))
     .map((to) => join(dirname(path), to));
 
-/**
- * Files that import each other cannot be read one after the other. If they also load each other, the order
- * decides what works.
- */
-test('there are no import cycles, even through types and dynamic imports', () => {
-  const importedBy = (path: string) =>
+/** Returns each import of the files as a pair of paths, including imports of types and dynamic imports. */
+const importEdges = (files: readonly string[]): (readonly [from: string, to: string])[] =>
+  files.flatMap((path) =>
     importsOf(read(path))
       .filter((to) => to.startsWith('.'))
-      .map((to) => join(dirname(path), to));
-  const graph = new Map(sourceFiles().map((path) => [path, importedBy(path)]));
+      .map((to) => [path, join(dirname(path), to)] as const),
+  );
+
+/** Returns the cycles in a directed graph, each as `a -> b -> a`. */
+function findCycles(edges: readonly (readonly [from: string, to: string])[]): string[] {
+  const graph = Map.groupBy(edges, ([from]) => from);
   const done = new Set<string>();
-  const circles: string[] = [];
-  const visit = (path: string, trail: readonly string[]): void => {
-    if (trail.includes(path)) circles.push([...trail.slice(trail.indexOf(path)), path].join(' -> '));
-    if (done.has(path) || trail.includes(path)) return;
-    for (const next of graph.get(path) ?? []) visit(next, [...trail, path]);
-    done.add(path);
+  const cycles = new Set<string>();
+  const visit = (node: string, trail: readonly string[]): void => {
+    if (trail.includes(node)) cycles.add([...trail.slice(trail.indexOf(node)), node].join(' -> '));
+    if (done.has(node) || trail.includes(node)) return;
+    for (const [, next] of graph.get(node) ?? []) visit(next, [...trail, node]);
+    done.add(node);
   };
-  for (const path of graph.keys()) visit(path, []);
-  assert.deepEqual(circles, []);
+  for (const node of graph.keys()) visit(node, []);
+  return [...cycles];
+}
+
+/**
+ * Shortens both paths of an import to the entries of their closest common directory. For example, an import
+ * of `a/c/y.ts` by `a/b/x.ts` becomes an import of `a/c` by `a/b`.
+ */
+function betweenSiblings([from, to]: readonly [string, string]): readonly [string, string] {
+  const [fromParts, toParts] = [from.split('/'), to.split('/')];
+  const length = fromParts.findIndex((part, index) => part !== toParts[index]) + 1;
+  return [fromParts.slice(0, length).join('/'), toParts.slice(0, length).join('/')];
+}
+
+const codeBelow = (pattern: RegExp): string[] =>
+  projectFiles().filter((path) => path.endsWith('.ts') && pattern.test(path));
+
+/**
+ * Files that import each other cannot be read one after the other. If they also load each other, their
+ * behaviour depends on the order of loading.
+ */
+test('there are no import cycles, even through types and dynamic imports', () => {
+  assert.deepEqual(findCycles(importEdges(codeBelow(/^(?:src|bench|tools\/tour)\//))), []);
+});
+
+test('no directories of the CLI, the benchmarks or the tour import each other', () => {
+  const edges = importEdges(codeBelow(/^(?:src\/cli|bench|tools\/tour)\//));
+  assert.deepEqual(findCycles(edges.map(betweenSiblings)), []);
+});
+
+test('directories that import each other are found, even if no files do', () => {
+  const edges = [
+    ['cli/key/list.ts', 'cli/hsm/login.ts'],
+    ['cli/hsm/key/export.ts', 'cli/key/alias.ts'],
+  ] as const;
+  assert.deepEqual(findCycles(edges), []);
+  assert.deepEqual(findCycles(edges.map(betweenSiblings)), ['cli/key -> cli/hsm -> cli/key']);
 });
 
 test('commands start without loading a service', () => {
   const loaded = new Set(
-    sourceFiles().filter((path) => /^src\/(?:cli\/(?!init)|main|server\/supervisor\/serve)/.test(path)),
+    sourceFiles().filter((path) =>
+      /^src\/(?:cli\/(?!commands\/init|setup)|main|server\/supervisor\/serve)/.test(path),
+    ),
   );
   for (const path of loaded)
     for (const next of loadedBy(path)) {
@@ -79,10 +117,10 @@ test('commands make unchecked calls only to draft a request, to run one, and to 
   assert.deepEqual(
     sourceFiles().filter((path) => /\bcallUnchecked\b/.test(codeOnly(read(path)))),
     [
-      'src/cli/custodians/request.ts',
-      'src/cli/machine/client.ts',
-      'src/cli/operator-client.ts',
-      'src/cli/run.ts',
+      'src/cli/client/approval-request.ts',
+      'src/cli/client/key-host-client.ts',
+      'src/cli/client/operator-client.ts',
+      'src/cli/commands/custodians/run.ts',
     ],
   );
 });
@@ -104,9 +142,9 @@ test('an import against the layout is refused', () => {
     ['keys/seal/create.ts', 'server/settings/settings.ts'],
     ['policy/decide.ts', 'keys/engine/protocol/messages.ts'],
     ['verify/x.ts', 'server/platform/audit/contract.ts'],
-    ['verify/x.ts', 'cli/failure.ts'],
+    ['verify/x.ts', 'cli/terminal/failure.ts'],
     ['custody/x.ts', 'server/custody/collect/keys.ts'],
-    ['server/supervisor/x.ts', 'cli/serve.ts'],
+    ['server/supervisor/x.ts', 'cli/commands/serve.ts'],
     ['server/services/kms/keys.ts', 'keys/engine/tokens.ts'],
     ['server/services/kms/keys.ts', 'keys/seal/file/file.ts'],
     ['server/services/kms/keys.ts', 'keys/algorithms/key-wrap.ts'],
@@ -121,6 +159,9 @@ test('an import against the layout is refused', () => {
     ['server/services/s3/operations/x.ts', 'server/services/s3/requests/x.ts'],
     ['server/custody/collect/x.ts', 'server/services/kms/keys.ts'],
     ['server/custody/ask/x.ts', 'server/custody/report/x.ts'],
+    ['cli/client/x.ts', 'cli/commands/serve.ts'],
+    ['cli/terminal/x.ts', 'cli/client/api-client.ts'],
+    ['cli/x.ts', 'base/ids.ts'],
     ['unknown/x.ts', 'base/ids.ts'],
     ['server/unknown/x.ts', 'base/ids.ts'],
   ] as const;

@@ -79,7 +79,7 @@ const SELECTIONS = [
   ['src/verify/new.ts', 'system/fixtures/inherited', 'system/docs/iam'],
   ['src/policy/new.ts', 'server/services/s3/policy-keys', 'server/services/s3/kill'],
   ['src/keys/pkcs11/new.ts', 'server/rotation/device', 'system/docs/iam'],
-  ['src/cli/recover.ts', 'server/recovery/with-repository', 'server/services/s3/kill'],
+  ['src/cli/commands/recover/index.ts', 'server/recovery/with-repository', 'server/services/s3/kill'],
   ['docs/storage/ebs-volumes.md', 'server/services/ec2/connect', 'system/docs/iam'],
   ['README.md', 'system/docs/readme', 'system/docs/iam'],
   ['test/support/console.ts', 'console/keys', 'system/docs/iam'],
@@ -115,5 +115,5 @@ test('a page selects the quick tests that read it, and any other file selects th
   assert.ok(
     quickSelectedBy('docs/reference/compatibility.md').includes('test/system/docs/compatibility.test.ts'),
   );
-  assert.deepEqual(quickSelectedBy('CHANGELOG.md', 'src/cli/recover.ts'), quickTests);
+  assert.deepEqual(quickSelectedBy('CHANGELOG.md', 'src/cli/commands/recover/index.ts'), quickTests);
 });

@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { credentialsIn } from '../../bench/contenders/lockholm.ts';
-import { hostileCalls, senderOf } from '../../bench/hostile-calls.ts';
-import { call } from '../../bench/requests.ts';
+import { hostileCalls, senderOf } from '../../bench/harness/hostile-calls.ts';
+import { call } from '../../bench/harness/requests.ts';
 import { startServer } from '../support/server.ts';
 
 const server = await startServer({ args: ['--json-values', '30000'] });

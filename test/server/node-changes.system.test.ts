@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { FIRST_ACCOUNT as AccountId } from '../../src/base/ids.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { initRepository } from '../../src/server/backup/repository/folder.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved, runFile } from '../support/custodians.ts';

@@ -8,7 +8,7 @@ import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { AwsClient } from 'aws4fetch';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { until } from '../../tools/cluster/checker.ts';
 import { lockholm } from '../support/command-line.ts';
 import { SHORT_WAIT, startNodes } from '../support/nodes.ts';

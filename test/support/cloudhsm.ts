@@ -18,9 +18,9 @@ import {
   InitializeClusterCommand,
 } from '@aws-sdk/client-cloudhsm-v2';
 import * as lockholm from '../../src/base/aws/shapes/lockholm.ts';
-import { ApiClient } from '../../src/cli/api-client.ts';
-import type { Profile } from '../../src/cli/api-profile.ts';
-import { parseAddress } from '../../src/cli/hsm/selection.ts';
+import { ApiClient } from '../../src/cli/client/api-client.ts';
+import type { Profile } from '../../src/cli/client/api-profile.ts';
+import { parseAddress } from '../../src/cli/hsm-client/selection.ts';
 import { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import { unlock } from '../../src/keys/hsm/client/unlock.ts';
 import { identityFingerprint } from '../../src/keys/hsm/protocol/chain.ts';

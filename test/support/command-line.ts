@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Command } from 'commander';
-import { newProgram, runProgram } from '../../src/cli/program.ts';
+import { newProgram, runProgram } from '../../src/cli/program/program.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 
 export interface Outcome {

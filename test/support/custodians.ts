@@ -1,6 +1,6 @@
 /** Custodians for tests. They sign in this process, in the format of `ssh-keygen -Y sign`. */
 import { createPrivateKey, createPublicKey, hash, type KeyObject, sign } from 'node:crypto';
-import { callUnchecked } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/client/operator-client.ts';
 import { coveredActions, type Person, type Role, type Rules } from '../../src/verify/approvals/rules.ts';
 import { type SignedFile, signedText } from '../../src/verify/approvals/signed-file.ts';
 

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
-import type { Login } from '../../src/cli/login/state.ts';
+import type { Login } from '../../src/cli/commands/login/state.ts';
 import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
 import { lockholm, type Outcome } from './command-line.ts';

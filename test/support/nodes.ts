@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { callUnchecked } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/client/operator-client.ts';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import { type ServerOptions, startProcess, type TestServer } from './server.ts';
 

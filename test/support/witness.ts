@@ -15,7 +15,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { parseNote, signatureLine, verifierKey } from '../../src/base/tlog/note.ts';
-import { openStoredLog } from '../../src/cli/audit/stored-log.ts';
+import { openStoredLog } from '../../src/cli/commands/audit/stored-log.ts';
 import type { Witness } from '../../src/verify/log/witnesses.ts';
 import { freeAddress } from './free-address.ts';
 import { findProgram } from './programs.ts';

@@ -12,9 +12,9 @@ import { after, type TestContext, test } from 'node:test';
 import { createServer, rootCertificates } from 'node:tls';
 import { createFetch } from '../../src/base/net/fetch.ts';
 import { NO_PROXIES } from '../../src/base/net/proxy.ts';
-import type { Finding } from '../../src/cli/doctor/check.ts';
-import { redirectFor } from '../../src/cli/login/redirect.ts';
-import type { Login } from '../../src/cli/login/state.ts';
+import { redirectFor } from '../../src/cli/client/login-redirect.ts';
+import type { Finding } from '../../src/cli/commands/doctor/check.ts';
+import type { Login } from '../../src/cli/commands/login/state.ts';
 import { startLockholmStore } from '../support/buckets.ts';
 import {
   canCreateNetwork,
@@ -27,7 +27,8 @@ import { lockholmMain } from '../support/environment.ts';
 import { startOidcProvider } from '../support/oidc-provider.ts';
 import { requirePrograms, skipFile } from '../support/programs.ts';
 
-// Subjects: src/base/net/ src/cli/init src/cli/login src/cli/doctor src/server/platform/bucket/
+// Subjects: src/base/net/ src/cli/commands/init src/cli/commands/login src/cli/commands/doctor
+// src/server/platform/bucket/
 await requirePrograms('curl', 'ip', 'nsenter', 'script', 'tinyproxy', 'unshare');
 await skipFile(!canCreateNetwork() && 'it needs user, mount and network namespaces');
 

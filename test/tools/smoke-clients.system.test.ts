@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { requirePrograms } from '../support/programs.ts';
 import { aws } from '../system/clients/environment.ts';
 
-// Subjects: tools/smoke/ src/cli/login
+// Subjects: tools/smoke/ src/cli/commands/login
 await requirePrograms('python-clients');
 
 test('the client commands pass their smoke test', async () => {

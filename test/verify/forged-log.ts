@@ -7,7 +7,7 @@ import { Readable } from 'node:stream';
 import { canonicalJson } from '../../src/base/text/canonical-json.ts';
 import { type Checkpoint, checkpointText } from '../../src/base/tlog/checkpoint.ts';
 import { signatureLine, verifierKey } from '../../src/base/tlog/note.ts';
-import { fetchEvidence } from '../../src/cli/audit/tenant/fetch.ts';
+import { fetchEvidence } from '../../src/cli/commands/audit/tenant/fetch.ts';
 import type { Statement } from '../../src/verify/approvals/actions.ts';
 import type { Rules } from '../../src/verify/approvals/rules.ts';
 import { digestHash, type Expiry } from '../../src/verify/log/account-digest.ts';

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { TlogError } from '../../src/base/tlog/error.ts';
-import { readEvidence } from '../../src/cli/audit/tenant/export-file.ts';
+import { readEvidence } from '../../src/cli/commands/audit/tenant/export-file.ts';
 import type { Verified } from '../../src/verify/tenant/check.ts';
 import type { Entry, Head } from '../../src/verify/tenant/evidence.ts';
 import { ACCOUNT, approvalBy, checkRecords, ForgedLog, firstRules, type Tamper } from './forged-log.ts';

@@ -11,7 +11,7 @@ import { test } from 'node:test';
 import { parseCheckpoint, statementMessage } from '../../src/base/tlog/checkpoint.ts';
 import { TlogError } from '../../src/base/tlog/error.ts';
 import { parseNote, parseVerifierKey, verifierKey } from '../../src/base/tlog/note.ts';
-import { readEvidence } from '../../src/cli/audit/tenant/export-file.ts';
+import { readEvidence } from '../../src/cli/commands/audit/tenant/export-file.ts';
 import { custodyApi } from '../../src/server/custody/api.ts';
 import { describeLog, witnessNotes } from '../../src/server/custody/model/checkpoint.ts';
 import { unpackReport } from '../../src/server/custody/report/packed.ts';

@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { registerAudit } from '../../src/cli/audit.ts';
+import { registerAudit } from '../../src/cli/commands/audit/index.ts';
 import { type Declaration, declarations } from '../../src/server/platform/service/operator/declarations.ts';
 import type { Statement } from '../../src/verify/approvals/actions.ts';
 import { APPROVED_OPERATIONS } from '../../src/verify/approvals/approved-operations.ts';

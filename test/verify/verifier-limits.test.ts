@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { readEvidence } from '../../src/cli/audit/tenant/export-file.ts';
+import { readEvidence } from '../../src/cli/commands/audit/tenant/export-file.ts';
 import { ApprovalCheck } from '../../src/verify/approvals/replay.ts';
 import { RulesHistory } from '../../src/verify/approvals/rules-history.ts';
 import { ForgedLog, rules } from './forged-log.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
-import { callUnchecked } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/client/operator-client.ts';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import type { CheckpointFacts } from '../../src/server/log-tree/operations/tree.ts';
 import { configSection, credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Command } from 'commander';
 import { messageOf } from '../../src/base/errors.ts';
-import { quoteForShell } from '../../src/cli/output.ts';
+import { quoteForShell } from '../../src/cli/terminal/output.ts';
 import { cloneProgram } from '../bootstrap/program.mjs';
 import type { Cluster } from './cluster.ts';
 

@@ -27,7 +27,7 @@ export interface Process {
 
 const SERVE = [
   'main.ts',
-  'cli/serve.ts',
+  'cli/commands/serve.ts',
   'server/supervisor/serve.ts',
   'server/supervisor/temporary-data.ts',
 ];
@@ -43,7 +43,7 @@ export const supervisor: Process = {
 
 export const keyHost: Process = {
   name: '`lockholm serve --as key-host`',
-  entries: ['main.ts', 'cli/machine/key-host.ts', 'server/key-host/serve.ts'],
+  entries: ['main.ts', 'cli/commands/machine/key-host.ts', 'server/key-host/serve.ts'],
   secrets:
     'The root key and what is derived from it, the keys of slots, the shares of a quorum, and the pre-shared key of ' +
     '[its servers](decisions/key-host.md). It starts their engines, and relays their calls without parsing them. It records which keys they use.',
@@ -63,7 +63,7 @@ export const processes: readonly Process[] = [
   keyHost,
   {
     name: '`lockholm serve --check`',
-    entries: ['main.ts', 'cli/serve.ts', 'server/supervisor/check.ts'],
+    entries: ['main.ts', 'cli/commands/serve.ts', 'server/supervisor/check.ts'],
     secrets:
       "The settings, and the files that they name: the seal's file, TLS keys and the pre-shared keys of hosts. It starts no server.",
     opens: ['the seal'],
@@ -153,28 +153,28 @@ export const processes: readonly Process[] = [
   },
   {
     name: '`lockholm serve --as hsm-host`, or `tenant-hsm-host`',
-    entries: ['main.ts', 'cli/machine/hsm-host.ts', 'server/supervisor/serve-hsms.ts'],
+    entries: ['main.ts', 'cli/commands/machine/hsm-host.ts', 'server/supervisor/serve-hsms.ts'],
     secrets:
       "The seal of its own machine, the host secrets of that machine's HSMs, and the pre-shared key of its server. On a tenant's machine, an access key of its account. It starts an HSM host.",
     opens: ['the seal'],
   },
   {
     name: '`lockholm serve --as volume-host`',
-    entries: ['main.ts', 'cli/machine/volume-host.ts', 'server/supervisor/serve-volumes.ts'],
+    entries: ['main.ts', 'cli/commands/machine/volume-host.ts', 'server/supervisor/serve-volumes.ts'],
     secrets:
       'The pre-shared key of [its nodes](decisions/volumes.md). It starts a volume host and relays their calls to it, with data keys and blocks in clear.',
     opens: [],
   },
   {
     name: '`lockholm backup drill` and `retrieve`',
-    entries: ['main.ts', 'cli/backup.ts', 'server/drill/run.ts', 'server/drill/retrieval.ts'],
+    entries: ['main.ts', 'cli/commands/backup/index.ts', 'server/drill/run.ts', 'server/drill/retrieval.ts'],
     secrets:
       "The root key, the backup key and the credentials of the backup's bucket. It is the supervisor of [a restored copy](decisions/continuous-backup.md#drills), whose front sends a drill only counts. [A retrieval](decisions/retrieval.md) also has the selected objects in clear, and a tenant's credentials.",
     opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
   },
   {
     name: 'bridge (`lockholm hsm pkcs11`)',
-    entries: ['main.ts', 'cli/hsm.ts'],
+    entries: ['main.ts', 'cli/commands/hsm/index.ts'],
     secrets: 'The passwords of HSM users, and everything that PKCS#11 applications send and receive.',
     opens: [],
   },

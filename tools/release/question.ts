@@ -1,4 +1,4 @@
-import { ask, askOnControllingTerminal, terminal } from '../../src/cli/hsm/prompt.ts';
+import { ask, askOnControllingTerminal, terminal } from '../../src/cli/terminal/prompt.ts';
 import { Failure } from '../bootstrap/project.mjs';
 
 /** Rejects with Failure unless a person types `word`. No flag and no pipe can answer. */

@@ -66,7 +66,7 @@ const soaks: NamedPrograms = {
       'simulates HSM clusters with 10,000 seeds: [--seeds N] [--first N] [--members current|mixed|0.5.0]',
   },
   pkcs11: {
-    file: 'test/cli/hsm-bridge/conformance.ts',
+    file: 'test/cli/pkcs11-bridge/conformance.ts',
     about: 'runs a PKCS#11 conformance suite against a cluster and SoftHSM',
   },
 };

@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { line, step, title } from './screen.ts';
-import { lockholm, type Server } from './server.ts';
+import { line, step, title } from './common/screen.ts';
+import { lockholm, type Server } from './common/server.ts';
 
 export async function offerConsole({ data, endpoint }: Server): Promise<void> {
   title('The server keeps running. Explore it in the console.');

@@ -3,9 +3,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { seconds } from './common/screen.ts';
+import { lastLines, stopAll } from './common/server.ts';
 import { offerConsole } from './explore.ts';
-import { seconds } from './screen.ts';
-import { lastLines, stopAll } from './server.ts';
 import { tour } from './tour.ts';
 
 const INTERRUPTED = 130;

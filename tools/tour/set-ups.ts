@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
 import { credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
-import { PROVIDERS_BUCKET } from './arrangement.ts';
-import { freePort, type Server, serve, startHsmHost } from './server.ts';
+import { PROVIDERS_BUCKET } from './common/arrangement.ts';
+import { freePort, type Server, serve, startHsmHost } from './common/server.ts';
 import { clientsOf } from './tenant/clients.ts';
 
 type Facts = readonly Readonly<Record<string, string>>[];

@@ -2,16 +2,16 @@
 
 import { join } from 'node:path';
 import type { CompareEncryptionResponse } from '../../src/base/aws/shapes/lockholm.ts';
-import type { Arrangement } from './arrangement.ts';
+import type { Arrangement } from './common/arrangement.ts';
+import { line, paragraph, step, title } from './common/screen.ts';
+import { lockholm, type Server } from './common/server.ts';
+import { newFile, type TourFile } from './common/tour-file.ts';
 import { askBucket } from './order/ask-bucket.ts';
 import { Order } from './order/order.ts';
 import { searchFolder } from './order/search-folder.ts';
 import { followWarrant } from './order/warrant.ts';
-import { line, paragraph, step, title } from './screen.ts';
-import { lockholm, type Server } from './server.ts';
 import { startOwnServer, startProvider, startProviderWithOwnHsms } from './set-ups.ts';
 import { storeAtProvider, storeInOwnHsms, storeOnOwnServer, type Tenant } from './tenant/tenant.ts';
-import { newFile, type TourFile } from './tour-file.ts';
 import { levelContradictions, type Result, resultOf } from './verdict/check.ts';
 import { reportOf, writePage } from './verdict/reports.ts';
 import { showComparison, showObtained } from './verdict/show.ts';

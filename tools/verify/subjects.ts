@@ -6,7 +6,8 @@
  *
  * - shared code, on which every server depends (`SHARED` in subject-tables.ts);
  * - the folder of src/ that the test's folder mirrors, and related code (`RELATED` in subject-tables.ts);
- * - the paths that the test declares in a comment, such as `// Subjects: src/cli/key/ examples/shell/`;
+ * - the paths that the test declares in a comment, such as `// Subjects: src/cli/commands/key/
+ *   examples/shell/`;
  * - the test file, the files that it imports, and all helpers that it loads;
  * - the source of the `lockholm` commands that it runs;
  * - the scripts and data files that the test or a helper names.
@@ -72,14 +73,14 @@ const withHelpers = memoize((test) => {
   return [...found];
 });
 
-/** The first two words of a command in a script (`lockholm key rekey`) or in a list (`['key', 'rekey'`). */
-const COMMAND_PATTERNS = [/\blockholm ([a-z-]+)(?: ([a-z-]+))?/g, /[[(]\s*'([a-z-]+)',(?:\s*'([a-z-]+)')?/g];
+/** The first word of a command in a script (`lockholm key rekey`) or in a list (`['key', 'rekey'`). */
+const COMMAND_PATTERNS = [/\blockholm ([a-z-]+)/g, /[[(]\s*'([a-z-]+)',/g];
 
-/** Returns the paths in src/cli/ that are named after the words of the commands in a file. */
+/** Returns the paths in src/cli/commands/ of the commands that a file runs. */
 const commandSubjects = (file: string): readonly string[] =>
-  COMMAND_PATTERNS.flatMap((pattern) => [...withoutComments(file).matchAll(pattern)])
-    .flatMap(([, ...words]) => words.filter(Boolean))
-    .flatMap((word) => [`src/cli/${word}/`, `src/cli/${word}.ts`]);
+  COMMAND_PATTERNS.flatMap((pattern) => [...withoutComments(file).matchAll(pattern)]).flatMap(
+    ([, command]) => [`src/cli/commands/${command}/`, `src/cli/commands/${command}.ts`],
+  );
 
 const subjectsOf = memoize((test) => [
   ...SHARED,

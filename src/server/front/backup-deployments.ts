@@ -11,7 +11,7 @@ import { PROGRESS_ROW, progressTable } from '../backup/nodes/records.ts';
 import { listBackups } from '../backup/record.ts';
 import { isHeld, storeHold } from '../backup/stored-hold.ts';
 import { BRIEF_WAIT_MS, LEADER_WAIT_MS, STALL_MS } from '../backup/write/deadlines.ts';
-import { listGaps } from '../recovery/history/gaps.ts';
+import { listGaps } from '../history/gaps.ts';
 
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
 const RECOVERY_MS = 60_000;

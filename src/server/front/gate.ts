@@ -19,11 +19,11 @@ import { accessThrough, repositoryProcess } from '../backup/repository/access.ts
 import { readPendingRestore } from '../backup/restore/pending-restore.ts';
 import { awaitsRestore } from '../backup/restore/target-store.ts';
 import { repositoryBucket } from '../backup/start.ts';
+import { type Gap, recordGap } from '../history/gaps.ts';
 import { isAlive } from '../platform/database/nodes.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { Election } from '../platform/jobs/election.ts';
 import { carryOut, openForRestore } from '../recovery/choose.ts';
-import { type Gap, recordGap } from '../recovery/history/gaps.ts';
 import { readChoice } from '../recovery/hold.ts';
 import type { ReconcilerParts } from '../recovery/newest-point.ts';
 import { NodeHistory } from '../recovery/node-history.ts';

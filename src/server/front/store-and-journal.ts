@@ -14,13 +14,13 @@
 import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import { CommitTracker } from '../backup/write/commit-tracker.ts';
+import { HistoryFile } from '../history/history-file.ts';
 import { allTables, tables } from '../operator/subsystems.ts';
 import { createEncoder } from '../platform/audit/event.ts';
 import { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { BlockJournal } from '../platform/audit/journal/journal.ts';
 import { openAudit } from '../platform/audit/open-audit.ts';
 import { JournalRetention } from '../platform/audit/retention.ts';
-import { HistoryFile } from '../recovery/history/history-file.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import type { StoreAndJournal } from './stages.ts';

@@ -1,6 +1,6 @@
 /**
  * Keeps a running node's history up to date. The history records what the node has seen in the database, so
- * that a rollback can be detected: see history/history.ts.
+ * that a rollback can be detected: see server/history/history.ts.
  *
  * A change to a key or a permission is committed first, then backed up, and only then acknowledged. Under
  * load, a failover nearly always interrupts a change that is in no recovery point yet. Its caller gets an
@@ -11,14 +11,14 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { coalesceRuns } from '../../base/scheduling/coalesce-runs.ts';
+import { listGaps } from '../history/gaps.ts';
+import { eventAt, type History } from '../history/history.ts';
+import type { HistoryFile } from '../history/history-file.ts';
 import { ensureIdentity, getIdentity, KEPT_LOGS } from '../log-tree/identity.ts';
 import type { Decision, RowLog } from '../platform/audit/fresh-rows/row-log.ts';
 import type { BlockJournal } from '../platform/audit/journal/journal.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
-import { listGaps } from './history/gaps.ts';
-import { eventAt, type History } from './history/history.ts';
-import type { HistoryFile } from './history/history-file.ts';
 
 export interface NodeHistoryParts {
   readonly file: HistoryFile;

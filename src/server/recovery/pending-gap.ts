@@ -5,13 +5,13 @@
  */
 
 import { entryTime } from '../../verify/log/entry.ts';
+import type { Gap } from '../history/gaps.ts';
+import type { StoredHistory } from '../history/history.ts';
 import { macFacts, macOf } from '../platform/audit/journal/format.ts';
 import type { LogParts } from '../platform/audit/journal/head.ts';
 import type { LogSnapshot } from '../platform/audit/journal/transfer.ts';
 import type { InsideGate } from '../platform/database/postgres/gate.ts';
 import type { RowAuthenticator } from '../platform/database/rows-contract.ts';
-import type { Gap } from './history/gaps.ts';
-import type { StoredHistory } from './history/history.ts';
 
 const MAC_MAX = 64;
 

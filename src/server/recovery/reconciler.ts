@@ -16,6 +16,8 @@ import { isoTime } from '../../base/aws/operator-shapes.ts';
 import type { Archive } from '../backup/repository/archive.ts';
 import type { Point } from '../backup/repository/point.ts';
 import { behindText } from '../backup/write/own-head.ts';
+import type { Gap } from '../history/gaps.ts';
+import { findLoss, type History, type Loss } from '../history/history.ts';
 import type { JournalStore } from '../platform/audit/journal/store.ts';
 import { nodeTable } from '../platform/database/nodes.ts';
 import type { Queryable } from '../platform/database/postgres/database.ts';
@@ -30,8 +32,6 @@ import {
 } from '../platform/database/postgres/gate.ts';
 import { breakHistory, lastRestore } from '../platform/database/postgres/loader.ts';
 import { emptiedTables } from './emptied-tables.ts';
-import type { Gap } from './history/gaps.ts';
-import { findLoss, type History, type Loss } from './history/history.ts';
 import type { Hold } from './hold.ts';
 import { findNewest, type ReconcilerParts, repositoryProblem, rollPartsFor } from './newest-point.ts';
 import { lastEventUpTo, noteGap } from './pending-gap.ts';

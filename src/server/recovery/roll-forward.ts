@@ -20,6 +20,7 @@ import { unnumberedIn } from '../backup/repository/unnumbered.ts';
 import { openAuthentic } from '../backup/write/authentic.ts';
 import { hasPoint } from '../backup/write/own-head.ts';
 import type { SealedSource } from '../backup/write/source.ts';
+import { eventAt } from '../history/history.ts';
 import { bundlesInDatabase } from '../log-tree/tree/bundle-store.ts';
 import type { EncodedEvent } from '../platform/audit/contract.ts';
 import { isRowsChanged } from '../platform/audit/fresh-rows/entries.ts';
@@ -31,7 +32,6 @@ import type { InsideGate } from '../platform/database/postgres/gate.ts';
 import { replaceRows } from '../platform/database/postgres/loader.ts';
 import { decodeRow } from '../platform/database/row-content.ts';
 import type { Tables } from '../platform/database/table.ts';
-import { eventAt } from './history/history.ts';
 import { entriesOfRecord } from './point-entries.ts';
 
 export interface RollParts {

@@ -7,6 +7,8 @@
 import { type Engine, EngineError } from '../../keys/engine/protocol/messages.ts';
 import { RESTORE_ROW, type RestoreRecord, restoreTable } from '../backup/restore/suspension.ts';
 import type { SealedSource } from '../backup/write/source.ts';
+import { listGaps } from '../history/gaps.ts';
+import { findLoss, type History, type Loss, type StoredHistory } from '../history/history.ts';
 import { getIdentity } from '../log-tree/identity.ts';
 import type { LogParts } from '../platform/audit/journal/head.ts';
 import { PostgresJournalStore } from '../platform/audit/journal/postgres-store.ts';
@@ -20,8 +22,6 @@ import { decodeRow, notAuthentic } from '../platform/database/row-content.ts';
 import type { Rows, Stored } from '../platform/database/rows-contract.ts';
 import { stateRefused } from '../rotation/domain-keys/errors.ts';
 import { decodeState, domainRow } from '../rotation/domain-keys/state-row.ts';
-import { listGaps } from './history/gaps.ts';
-import { findLoss, type History, type Loss, type StoredHistory } from './history/history.ts';
 import { readPendingGap } from './pending-gap.ts';
 
 export interface StoredState extends StoredHistory {

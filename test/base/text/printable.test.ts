@@ -54,7 +54,7 @@ test('commands print only through the escaping functions', () => {
   const printing = files.filter((name) =>
     /\bconsole\.(?!ts')/.test(readFileSync(join(folder, name), 'utf8')),
   );
-  assert.deepEqual(printing.sort(), ['failure.ts', 'output.ts']);
+  assert.deepEqual(printing.sort(), ['terminal/failure.ts', 'terminal/output.ts']);
 });
 
 test('a quoted word keeps its lines, and has no backslash that fish could take for an escape', () => {

@@ -7,8 +7,8 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { signInWithBrowser } from '../../../src/cli/login/browser.ts';
-import { connect, LoginEnded, refresh } from '../../../src/cli/login/provider.ts';
+import { signInWithBrowser } from '../../../src/cli/commands/login/browser.ts';
+import { connect, LoginEnded, refresh } from '../../../src/cli/commands/login/provider.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 // Own process: it changes the environment.

@@ -4,8 +4,8 @@ import { lchownSync, lstatSync, mkdirSync, readFileSync, rmSync, symlinkSync, wr
 import { dirname, join, relative } from 'node:path';
 import { after, beforeEach, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
-import { saveScript, scriptCommand } from '../../../src/cli/login/launcher.ts';
-import { hostLabel, type Offer, saveProfiles } from '../../../src/cli/login/profiles.ts';
+import { saveScript, scriptCommand } from '../../../src/cli/commands/login/launcher.ts';
+import { hostLabel, type Offer, saveProfiles } from '../../../src/cli/commands/login/profiles.ts';
 import { parseSection } from '../../../src/server/platform/bucket/aws-files.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 

@@ -1,10 +1,10 @@
 /** How long `lockholm migrate` retries a request. The clock is simulated. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ApiFailure } from '../../../src/cli/api-client.ts';
-import { throwIfFatal } from '../../../src/cli/migrate/errors.ts';
-import { isTransient, RequestError } from '../../../src/cli/migrate/objects/errors.ts';
-import { retryPolicy } from '../../../src/cli/migrate/retries.ts';
+import { ApiFailure } from '../../../src/cli/client/api-client.ts';
+import { throwIfFatal } from '../../../src/cli/commands/migrate/errors.ts';
+import { isTransient, RequestError } from '../../../src/cli/commands/migrate/objects/errors.ts';
+import { retryPolicy } from '../../../src/cli/commands/migrate/retries.ts';
 
 /**
  * Returns the simulated seconds until the last retry of a request that always fails, and the number of

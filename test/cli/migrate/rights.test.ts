@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { IAM } from '@aws-sdk/client-iam';
-import { ABSENT, digestOf, type Item } from '../../../src/cli/migrate/items.ts';
-import { hasOwnArn } from '../../../src/cli/migrate/read/account.ts';
-import { Inventory } from '../../../src/cli/migrate/read/inventory.ts';
-import { reconcileInUse, reconcileMirrored } from '../../../src/cli/migrate/reconcile.ts';
-import { findOwnActions } from '../../../src/cli/migrate/remarks.ts';
-import { addAwsPolicies } from '../../../src/cli/migrate/rights/aws-policies.ts';
-import { allowsNoMore } from '../../../src/cli/migrate/rights/compare.ts';
-import { lacksRestriction } from '../../../src/cli/migrate/rights/existing.ts';
+import { ABSENT, digestOf, type Item } from '../../../src/cli/commands/migrate/items.ts';
+import { hasOwnArn } from '../../../src/cli/commands/migrate/read/account.ts';
+import { Inventory } from '../../../src/cli/commands/migrate/read/inventory.ts';
+import { reconcileInUse, reconcileMirrored } from '../../../src/cli/commands/migrate/reconcile.ts';
+import { findOwnActions } from '../../../src/cli/commands/migrate/remarks.ts';
+import { addAwsPolicies } from '../../../src/cli/commands/migrate/rights/aws-policies.ts';
+import { allowsNoMore } from '../../../src/cli/commands/migrate/rights/compare.ts';
+import { lacksRestriction } from '../../../src/cli/commands/migrate/rights/existing.ts';
 
 const allow = (Action: unknown, more = {}) => ({ Effect: 'Allow', Action, Resource: '*', ...more });
 const allowAllBut = (...NotAction: readonly string[]) => ({ Effect: 'Allow', NotAction, Resource: '*' });

@@ -1,8 +1,13 @@
 /** The wording of the plan and the result of `lockholm migrate`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Problems } from '../../../src/cli/migrate/problems.ts';
-import { type Outcome, planLines, problemLines, resultLines } from '../../../src/cli/migrate/text.ts';
+import { Problems } from '../../../src/cli/commands/migrate/problems.ts';
+import {
+  type Outcome,
+  planLines,
+  problemLines,
+  resultLines,
+} from '../../../src/cli/commands/migrate/text.ts';
 
 const problems = new Problems();
 problems.note('cut-over', 'arn:aws:s3:::open');

@@ -19,7 +19,7 @@ import { startMoto } from '../../support/moto.ts';
 import { inVenv, requirePrograms } from '../../support/programs.ts';
 import { OTHER, refuseEachCall } from './support.ts';
 
-// Subjects: src/cli/custody
+// Subjects: src/cli/commands/custody
 await requirePrograms('moto', 'bash');
 
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-moto-'));

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { registerCustody } from '../../../src/cli/custody.ts';
+import { registerCustody } from '../../../src/cli/commands/custody/index.ts';
 import { callRow } from '../../../src/custody/aws/collect/calls.ts';
 import { type AwsRequest, Recording } from '../../../src/custody/aws/collect/recording.ts';
 import { surveyAccount } from '../../../src/custody/aws/collect/survey.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { awsSummary } from '../../../src/cli/custody/aws/summary.ts';
+import { awsSummary } from '../../../src/cli/commands/custody/aws/summary.ts';
 import { Recording } from '../../../src/custody/aws/collect/recording.ts';
 import { answerAsDemo, demoRecording } from '../../../src/custody/aws/demo.ts';
 import { judgeArrangement } from '../../../src/custody/aws/judge/arrangements.ts';

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 
-import { loadProfile } from '../../../src/cli/api-profile.ts';
+import { loadProfile } from '../../../src/cli/client/api-profile.ts';
 
 import { connectToAws } from '../../../src/custody/aws/collect/connection.ts';
 import { lockholm } from '../../support/command-line.ts';

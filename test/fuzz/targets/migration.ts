@@ -1,10 +1,13 @@
 /** What a migration reads: the listings of another store, and files that may hold KMS ciphertexts. */
-import type { FoundBlob } from '../../../src/cli/migrate/ciphertexts/blob.ts';
-import { parseSdkMessage } from '../../../src/cli/migrate/ciphertexts/encryption-sdk.ts';
-import { parseExampleFile } from '../../../src/cli/migrate/ciphertexts/example-files.ts';
-import { parseClientMetadata, parseInstructionFile } from '../../../src/cli/migrate/ciphertexts/s3-client.ts';
-import { parseSopsFile } from '../../../src/cli/migrate/ciphertexts/sops.ts';
-import { parseVersionPage } from '../../../src/cli/migrate/objects/page.ts';
+import type { FoundBlob } from '../../../src/cli/commands/migrate/ciphertexts/blob.ts';
+import { parseSdkMessage } from '../../../src/cli/commands/migrate/ciphertexts/encryption-sdk.ts';
+import { parseExampleFile } from '../../../src/cli/commands/migrate/ciphertexts/example-files.ts';
+import {
+  parseClientMetadata,
+  parseInstructionFile,
+} from '../../../src/cli/commands/migrate/ciphertexts/s3-client.ts';
+import { parseSopsFile } from '../../../src/cli/commands/migrate/ciphertexts/sops.ts';
+import { parseVersionPage } from '../../../src/cli/commands/migrate/objects/page.ts';
 import { errorNamed, neverThrows, ofBytes, type Targets } from '../target.ts';
 
 const finder = (

@@ -7,7 +7,7 @@ import { createPrivateKey, createPublicKey, hash, sign } from 'node:crypto';
 import { mock } from 'node:test';
 import type { Region } from '../../../src/base/ids.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
-import { parseEnrollmentCode } from '../../../src/cli/off-site/code.ts';
+import { parseEnrollmentCode } from '../../../src/cli/off-site-backup/code.ts';
 import type { Engine } from '../../../src/keys/engine/protocol/messages.ts';
 import type { Directory } from '../../../src/server/platform/auth/directory/directory.ts';
 import {

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
-import { ApiClient } from '../../../src/cli/api-client.ts';
-import { loadProfile } from '../../../src/cli/api-profile.ts';
-import { requireStore } from '../../../src/cli/key-store/store.ts';
+import { ApiClient } from '../../../src/cli/client/api-client.ts';
+import { loadProfile } from '../../../src/cli/client/api-profile.ts';
+import { requireStore } from '../../../src/cli/commands/key-store/store.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { shellBlocks } from '../../support/documents.ts';
 import { processesOf } from '../../support/processes.ts';
@@ -16,7 +16,7 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { createToken, tokenPrograms } from '../../support/tokens.ts';
 import { entryOf, foreignEntry, keysIn, shellIn, spyOn } from './fixture.ts';
 
-// Subjects: src/cli/key-store
+// Subjects: src/cli/commands/key-store
 await requirePrograms('python-clients', 'bash', ...tokenPrograms);
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-devices-'));

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
 import type { Term } from '../../../src/base/scheduling/term.ts';
-import { trustedAddress } from '../../../src/cli/key-store/cluster.ts';
+import { trustedAddress } from '../../../src/cli/hsm-client/cluster.ts';
 import { serverIdentity } from '../../../src/keys/hosts/preshared-key.ts';
 import { ServerListener } from '../../../src/keys/hosts/server-listener.ts';
 import { connectToHost, peerIdentity, peerKey } from '../../../src/keys/hosts/tls.ts';

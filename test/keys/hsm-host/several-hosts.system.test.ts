@@ -9,7 +9,7 @@ import { after, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TagResourceCommand, UntagResourceCommand } from '@aws-sdk/client-cloudhsm-v2';
 import { KMS } from '@aws-sdk/client-kms';
-import { parseAddress } from '../../../src/cli/hsm/selection.ts';
+import { parseAddress } from '../../../src/cli/hsm-client/selection.ts';
 import { splice } from '../../../src/keys/hosts/splice.ts';
 import { unlock } from '../../../src/keys/hsm/client/unlock.ts';
 import type { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';

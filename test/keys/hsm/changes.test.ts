@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { distinguishedName } from '../../../src/base/crypto/certificates.ts';
-import { adviseOnError } from '../../../src/cli/hsm/advice.ts';
+import { adviseOnError } from '../../../src/cli/hsm-client/advice.ts';
 import { newKey, signingRequest, spkiOfKey } from '../../../src/keys/hsm/certificates.ts';
 import { recertifyCluster } from '../../../src/keys/hsm/client/one-time-ca.ts';
 import { approveByHost, removeMember } from '../../../src/keys/hsm/operations/cluster.ts';

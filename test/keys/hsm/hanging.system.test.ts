@@ -7,8 +7,8 @@ import { keyUsages } from '../../../src/keys/hsm/protocol/values.ts';
 import { type KeyStoreRecord, KMS_USER } from '../../../src/server/services/kms/key-store.ts';
 import { eraseKey } from '../../../src/server/services/kms/key-stores/cloudhsm/erase-key.ts';
 import { StorePool } from '../../../src/server/services/kms/key-stores/cloudhsm/pool.ts';
-import { TestApplication, u32 } from '../../cli/hsm-bridge/application.ts';
-import { bridgeTo } from '../../cli/hsm-bridge/cluster.ts';
+import { TestApplication, u32 } from '../../cli/pkcs11-bridge/application.ts';
+import { bridgeTo } from '../../cli/pkcs11-bridge/cluster.ts';
 import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
 
 const cluster = new TestCluster();

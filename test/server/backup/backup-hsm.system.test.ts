@@ -15,7 +15,7 @@ import {
   type KMSClient,
   UpdateCustomKeyStoreCommand,
 } from '@aws-sdk/client-kms';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
 import { ADMIN, cloudHsmClient, HsmUser, waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';

@@ -8,7 +8,7 @@ import { hash } from 'node:crypto';
 import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { callUnchecked, OperatorFailure } from '../../../src/cli/operator-client.ts';
+import { callUnchecked, OperatorFailure } from '../../../src/cli/client/operator-client.ts';
 import { closed } from '../../../src/keys/seal/changes.ts';
 import { encodeDocument } from '../../../src/keys/seal/file/document.ts';
 import { loadSeal, openByFile } from '../../../src/keys/seal/file/file.ts';

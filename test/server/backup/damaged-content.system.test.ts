@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { storePath } from '../../../src/base/files/data-files.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { bucketRepository } from '../../../src/server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../src/server/backup/repository/cipher.ts';
 import { type CopySource, readCopy, writeCopy } from '../../../src/server/backup/repository/copies.ts';

@@ -7,7 +7,7 @@ import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { unsavedKeysPath } from '../../../src/base/files/data-files.ts';
-import { firstRetained } from '../../../src/cli/audit/journal.ts';
+import { firstRetained } from '../../../src/cli/commands/audit/journal.ts';
 import { folderRepository } from '../../../src/server/backup/repository/folder.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';

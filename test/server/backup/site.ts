@@ -6,7 +6,7 @@ import { copyFile, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { backupKeyOf } from '../../../src/keys/seal/file/backup-key.ts';
 import { loadSeal, openByFile } from '../../../src/keys/seal/file/file.ts';
 import { openPoint } from '../../../src/server/backup/repository/archive.ts';

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { callOperator, callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callOperator, callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';

@@ -6,7 +6,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { test } from 'node:test';
 import { storePath } from '../../../src/base/files/data-files.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { IDENTITY_FILE } from '../../../src/server/backup/repository/identity.ts';
 import { listCopies } from '../../../src/server/backup/repository/repository.ts';

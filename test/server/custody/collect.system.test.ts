@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { assertDefined, parseAccountId } from '../../../src/base/ids.ts';
-import { reportText } from '../../../src/cli/custody/text.ts';
+import { reportText } from '../../../src/cli/commands/custody/text.ts';
 import { type HsmCluster, noHsms } from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
 import { reportPage } from '../../../src/server/custody/html/page.ts';
 import type { ReportPage } from '../../../src/server/custody/model/report.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 import { startRunning } from './running.ts';
 

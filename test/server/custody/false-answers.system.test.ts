@@ -8,7 +8,7 @@ import { copyFile, mkdir, rename, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { FIRST_ACCOUNT, rootArn } from '../../../src/base/ids.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import type { CallSeal, SlotState } from '../../../src/keys/seal/state.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { credentialsIn, element, policyOf, succeeded } from '../../support/any-service.ts';
 import { allow, IAM, type Partners, startPartners, trust, verdictOf } from './partners.ts';
 

@@ -1,7 +1,7 @@
 /** An identity provider can sign in as anyone, so it counts under the name and law of whoever runs it. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import type { Answers } from '../../../src/cli/custody/declared-answers.ts';
+import type { Answers } from '../../../src/cli/setup/declared-answers.ts';
 import { ISSUED } from '../../../src/server/platform/audit/views/deliveries.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';

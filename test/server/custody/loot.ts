@@ -1,7 +1,7 @@
 /** Tries to decrypt a ciphertext with nothing but the files, the socket and the bucket that a party has. */
 import { cp, mkdtemp, readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import { bucketRepository } from '../../../src/server/backup/repository/bucket.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import type { AskCustodyResponse } from '../../../src/base/aws/shapes/lockholm.ts';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import type { ListedAccess } from '../../../src/server/operator/custody/list-access.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
 import { startOidcIssuer } from '../../support/oidc-issuer.ts';

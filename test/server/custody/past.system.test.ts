@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { isSafe, type Level } from '../../../src/custody/levels.ts';
 import { credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
 import { rounds, seeded } from '../../support/random.ts';

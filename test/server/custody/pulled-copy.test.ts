@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from 'yaml';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { DeclarationsFile } from '../../../src/cli/custody/declarations-file.ts';
-import { type Answers, declareAnswers } from '../../../src/cli/custody/declared-answers.ts';
-import { DeclaredNames } from '../../../src/cli/custody/declared-names.ts';
+import { DeclarationsFile } from '../../../src/cli/installation/declarations-file.ts';
+import { type Answers, declareAnswers } from '../../../src/cli/setup/declared-answers.ts';
+import { DeclaredNames } from '../../../src/cli/setup/declared-names.ts';
 import {
   type BackupRecord,
   updateBackup,

@@ -11,7 +11,7 @@ import {
   GenerateDataKeyCommand,
 } from '@aws-sdk/client-kms';
 import { schemaProblems } from '../../../src/base/text/schema.ts';
-import { reportText } from '../../../src/cli/custody/text.ts';
+import { reportText } from '../../../src/cli/commands/custody/text.ts';
 import { factsSchema, parseFacts } from '../../../src/custody/facts-file.ts';
 import { judge } from '../../../src/custody/judge.ts';
 import { reportPage } from '../../../src/server/custody/html/page.ts';

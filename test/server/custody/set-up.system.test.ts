@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { declare } from '../../../src/cli/custody/declare.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
+import { declare } from '../../../src/cli/commands/custody/declare.ts';
 import { anyCaller, policyOf, succeeded } from '../../support/any-service.ts';
 import type { S3Options } from '../services/s3/s3-raw.ts';
 import { startRunning } from './running.ts';

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMSClient } from '@aws-sdk/client-kms';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { parseLaw } from '../../../src/custody/laws.ts';
 import { isSafe } from '../../../src/custody/levels.ts';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { type Answers, lawsIn } from '../../../src/cli/custody/declared-answers.ts';
+import { type Answers, lawsIn } from '../../../src/cli/setup/declared-answers.ts';
 import { governmentUnder } from '../../../src/custody/actors.ts';
 import { compareLevels, type Level } from '../../../src/custody/levels.ts';
 import { collectEvidence } from '../../../src/server/custody/ask/evidence.ts';

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, w
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { lockholmFunction, runShell } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';

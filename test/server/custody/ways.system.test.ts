@@ -10,7 +10,7 @@ import {
   type SetUp,
   wayIdValues,
 } from '../../../src/base/aws/shapes/lockholm.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { answerParagraphs } from '../../../src/custody/levels.ts';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';

@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { Reader, WhatIf } from '../../../src/base/aws/shapes/lockholm.ts';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { isYes } from '../../../src/custody/levels.ts';
 import type {
   CustodyInput,

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
 import { test } from 'node:test';
 import { FrameParser } from '../../../src/base/wire/frames.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { messages } from '../../../src/keys/engine/protocol/messages.ts';
 import { loadSeal, openByFile } from '../../../src/keys/seal/file/file.ts';
 import { writePermit } from '../../../src/keys/seal/permit.ts';

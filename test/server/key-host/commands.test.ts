@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { newDomainState, sealDomainState } from '../../../src/keys/engine/domain-state.ts';
 import { backupKeyOf } from '../../../src/keys/seal/file/backup-key.ts';
 import { loadSeal, openByFile } from '../../../src/keys/seal/file/file.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { copyFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { writePermit } from '../../../src/keys/seal/permit.ts';
 import { nextSealPath } from '../../../src/keys/seal/server-seal.ts';
 import { createRootKey, STORE_SIZE } from '../../support/nodes.ts';

@@ -5,7 +5,7 @@ import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { freeAddress } from '../../support/free-address.ts';

@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import { after, type TestContext } from 'node:test';
 import { journalPath } from '../../../src/base/files/data-files.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
-import { registerAudit } from '../../../src/cli/audit.ts';
+import { registerAudit } from '../../../src/cli/commands/audit/index.ts';
+import { HistoryFile } from '../../../src/server/history/history-file.ts';
 import { bundlesInFolder } from '../../../src/server/log-tree/tree/bundle-store.ts';
 import { Leaves } from '../../../src/server/log-tree/tree/leaves.ts';
 import type { TreeParts } from '../../../src/server/log-tree/tree/parts.ts';
@@ -17,7 +18,6 @@ import { lockholmEvent } from '../../../src/server/platform/audit/lockholm-event
 import { TREE_ROW, treeTable } from '../../../src/server/platform/audit/tree-rows.ts';
 import { engineAuthenticator } from '../../../src/server/platform/database/engine-authenticator.ts';
 import type { Table } from '../../../src/server/platform/database/table.ts';
-import { HistoryFile } from '../../../src/server/recovery/history/history-file.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 import { startEngines } from '../../support/engines.ts';
 import { openJournal } from '../../support/journal.ts';

@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { historyPath, TILES_FOLDER } from '../../../src/base/files/data-files.ts';
 import { isStatementSigned, openCheckpoint } from '../../../src/base/tlog/checkpoint.ts';
 import { parseVerifierKey, verifierKey } from '../../../src/base/tlog/note.ts';
+import { HistoryFile } from '../../../src/server/history/history-file.ts';
 import { beginNewLog } from '../../../src/server/log-tree/identity.ts';
 import { BUNDLE_LEAVES } from '../../../src/server/log-tree/tree/bundle.ts';
 import type { JournalEntry } from '../../../src/server/platform/audit/contract.ts';
@@ -21,7 +22,6 @@ import {
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
 import { Leadership } from '../../../src/server/platform/database/leader.ts';
 import { settingTable } from '../../../src/server/platform/database/table.ts';
-import { HistoryFile } from '../../../src/server/recovery/history/history-file.ts';
 import { digestHash, isDigest, isDigested, parseDigest } from '../../../src/verify/log/account-digest.ts';
 import { entryAccount, leafHash } from '../../../src/verify/log/entry.ts';
 import { testRules } from '../../support/custodians.ts';

@@ -13,6 +13,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { HOME_REGION } from '../../../src/base/ids.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { verifierKey } from '../../../src/base/tlog/note.ts';
+import { HistoryFile } from '../../../src/server/history/history-file.ts';
 import { beginNewLog, getIdentity } from '../../../src/server/log-tree/identity.ts';
 import { BUNDLE_LEAVES } from '../../../src/server/log-tree/tree/bundle.ts';
 import { bundlesInFolder } from '../../../src/server/log-tree/tree/bundle-store.ts';
@@ -30,7 +31,6 @@ import { chainsTable, tileTable, treeTable } from '../../../src/server/platform/
 import { Leadership } from '../../../src/server/platform/database/leader.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { withCommit } from '../../../src/server/platform/database/with-commit.ts';
-import { HistoryFile } from '../../../src/server/recovery/history/history-file.ts';
 import { leafHash } from '../../../src/verify/log/entry.ts';
 import { verifyEntries } from '../../../src/verify/log/whole-log.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';

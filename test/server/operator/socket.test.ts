@@ -13,7 +13,7 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { findOperatorSocket, placeOperatorSocket } from '../../../src/server/operator/socket.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-socket-'));

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
-import { describeOrder } from '../../../src/cli/orders/show.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
+import { describeOrder } from '../../../src/cli/commands/orders/show.ts';
 import {
   approvedRequest,
   establishCustodians,

@@ -6,6 +6,7 @@ import { choicePath } from '../../../src/base/files/data-files.ts';
 import { EngineError } from '../../../src/keys/engine/protocol/messages.ts';
 import type { PendingRestore } from '../../../src/server/backup/restore/pending-restore.ts';
 import { RESTORE_ROW, restoreTable } from '../../../src/server/backup/restore/suspension.ts';
+import type { History } from '../../../src/server/history/history.ts';
 import { PostgresJournalStore } from '../../../src/server/platform/audit/journal/postgres-store.ts';
 import type { Row } from '../../../src/server/platform/database/contract.ts';
 import { nodeTable } from '../../../src/server/platform/database/nodes.ts';
@@ -15,7 +16,6 @@ import { recordRestore, replaceRows } from '../../../src/server/platform/databas
 import { openPostgresStore } from '../../../src/server/platform/database/postgres/store.ts';
 import { encodeContent } from '../../../src/server/platform/database/row-content.ts';
 import { carryOut, openForRestore } from '../../../src/server/recovery/choose.ts';
-import type { History } from '../../../src/server/recovery/history/history.ts';
 import { findNewest, type ReconcilerParts } from '../../../src/server/recovery/newest-point.ts';
 import {
   FOREIGN_POINT,

@@ -1,7 +1,7 @@
 /** Starts a server that is expected to be held, and so never says that it serves. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { until } from '../../../tools/cluster/checker.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { endpointOf } from '../../support/server.ts';

@@ -4,6 +4,14 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
+import { gapWarnings } from '../../../src/server/history/gaps.ts';
+import {
+  findLoss,
+  type History,
+  type Loss,
+  type StoredHistory,
+} from '../../../src/server/history/history.ts';
+import { HistoryFile } from '../../../src/server/history/history-file.ts';
 import { commitsForHosts } from '../../../src/server/log-tree/host-commits.ts';
 import { beginNewLog, ensureIdentity, newLogWarnings } from '../../../src/server/log-tree/identity.ts';
 import { RefusedRowError } from '../../../src/server/platform/audit/fresh-rows/fresh-rows.ts';
@@ -11,14 +19,6 @@ import type { Decision } from '../../../src/server/platform/audit/fresh-rows/row
 import type { LogSnapshot } from '../../../src/server/platform/audit/journal/transfer.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import type { Rows } from '../../../src/server/platform/database/rows-contract.ts';
-import { gapWarnings } from '../../../src/server/recovery/history/gaps.ts';
-import {
-  findLoss,
-  type History,
-  type Loss,
-  type StoredHistory,
-} from '../../../src/server/recovery/history/history.ts';
-import { HistoryFile } from '../../../src/server/recovery/history/history-file.ts';
 import { NodeHistory, type NodeHistoryParts } from '../../../src/server/recovery/node-history.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';

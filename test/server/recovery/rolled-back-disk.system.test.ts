@@ -8,7 +8,7 @@ import { cp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { callOperator, callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callOperator, callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { readyPath, recoveringPath, replaceData } from '../../../src/server/backup/replace-data.ts';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { isHeld } from '../../../src/server/backup/stored-hold.ts';

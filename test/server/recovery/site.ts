@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { KMS } from '@aws-sdk/client-kms';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { until } from '../../../tools/cluster/checker.ts';
 import { reservePorts } from '../../support/free-address.ts';

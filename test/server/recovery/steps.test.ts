@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { choicePath } from '../../../src/base/files/data-files.ts';
-import { registerRecover } from '../../../src/cli/recover.ts';
+import { registerRecover } from '../../../src/cli/commands/recover/index.ts';
 import { placeOperatorSocket } from '../../../src/server/operator/socket.ts';
 import { HELD } from '../../../src/server/recovery/hold.ts';
 import { inThisProcess } from '../../support/command-line.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { writePermit } from '../../../src/keys/seal/permit.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import { ArchiveWriter, openArchive } from '../../../src/server/backup/repository/archive.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { decryptWithIdentities } from '../../../src/base/crypto/age.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import type { SealState } from '../../../src/keys/seal/state.ts';
 import { createBackoff } from '../../support/polling.ts';
 

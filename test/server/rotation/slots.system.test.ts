@@ -22,7 +22,7 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell } from '../../support/documents.ts';

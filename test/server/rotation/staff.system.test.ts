@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, type TestContext, test } from 'node:test';
 import { encryptToRecipient } from '../../../src/base/crypto/age.ts';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { slotState } from '../../support/seal.ts';

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { test } from 'node:test';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import type { Report } from '../../../src/server/custody/model/report.ts';
 import { HsmUser, ZONES } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';

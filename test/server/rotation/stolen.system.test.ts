@@ -8,7 +8,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { isSafe } from '../../../src/custody/levels.ts';
 import { credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
 import { lockholmFunction, runShell } from '../../support/documents.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { renameSync } from 'node:fs';
 import { after, test } from 'node:test';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import type { Row } from '../../../src/server/platform/database/contract.ts';
 import { credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { BucketClient } from '../../../src/server/platform/bucket/client.ts';
 import { type AnyCall, anyCaller, succeeded } from '../../support/any-service.ts';

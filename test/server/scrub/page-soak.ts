@@ -4,7 +4,7 @@
  */
 import { parseArgs } from 'node:util';
 import { assertDefined } from '../../../src/base/ids.ts';
-import { printTable } from '../../../src/cli/output.ts';
+import { printTable } from '../../../src/cli/terminal/output.ts';
 import { seeded } from '../../support/random.ts';
 import { pageFaults } from './page-faults.ts';
 import { PAGE_RESULTS, PageRounds } from './page-rounds.ts';

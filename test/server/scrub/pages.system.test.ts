@@ -1,7 +1,7 @@
 /** A few rounds of `npm run soak -- pages`, with faults that are certain to hit keys and objects. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { seeded } from '../../support/random.ts';

@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { addPastCalls } from '../../../bench/filler.ts';
 import { messageOf } from '../../../src/base/errors.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { readRestoredLog } from '../../../src/server/backup/restore/restored-log.ts';
 import { stateOf } from '../../../src/server/platform/audit/fresh-rows/state-map.ts';

@@ -3,7 +3,7 @@
  * Usage: npm run soak -- scrub [--hits N] [--seed N] [--kind TEXT] [--stopped]
  */
 import { parseArgs } from 'node:util';
-import { printTable } from '../../../src/cli/output.ts';
+import { printTable } from '../../../src/cli/terminal/output.ts';
 import { seeded } from '../../support/random.ts';
 import { allHits, drawHits, type Outcome, packRounds, playRounds, type Result } from './rounds.ts';
 

@@ -13,7 +13,7 @@ import { after, before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { storePath } from '../../../src/base/files/data-files.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { domainKeyOf } from '../../../src/keys/engine/protocol/token-header.ts';
 import { indexesOf } from '../../../src/server/log-tree/rebuild-indexes.ts';
 import { allTables, tables } from '../../../src/server/operator/subsystems.ts';

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { readAnswers } from '../../../src/cli/init/answers.ts';
-import { registerSet } from '../../../src/cli/set.ts';
+import { registerSet } from '../../../src/cli/commands/admin/set.ts';
+import { readAnswers } from '../../../src/cli/setup/answers.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 import { file, folder, load } from './settings-fixture.ts';
 

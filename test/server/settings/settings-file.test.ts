@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { chownSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { findSettingsFile } from '../../../src/cli/settings-file.ts';
+import { findSettingsFile } from '../../../src/cli/installation/settings-file.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 // Own process: it changes the environment.

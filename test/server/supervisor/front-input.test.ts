@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
-import { declare } from '../../../src/cli/custody/declare.ts';
+import { declare } from '../../../src/cli/commands/custody/declare.ts';
 import { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import { Host } from '../../../src/keys/hsm-host/host.ts';
 import { runSlotProgram } from '../../../src/keys/seal/program.ts';

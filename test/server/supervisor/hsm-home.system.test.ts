@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { landlockAbi } from '../../../src/base/processes/landlock.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
 import { cloudHsmClient, HsmUser, waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';

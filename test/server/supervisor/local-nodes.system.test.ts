@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { nextSealPath } from '../../../src/keys/seal/server-seal.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startNodes } from '../../support/nodes.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { landlockAbi } from '../../../src/base/processes/landlock.ts';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
 import { lockholm } from '../../support/command-line.ts';

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ignoreMissing } from '../../../src/base/files/missing-files.ts';
-import { readJournal } from '../../../src/cli/audit/journal.ts';
+import { readJournal } from '../../../src/cli/commands/audit/journal.ts';
 
 /**
  * Yields the path and content of each file. A running server's temporary files may be gone before they are

@@ -18,7 +18,7 @@ import {
   UnsupportedOperationException,
 } from '@aws-sdk/client-kms';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { readJournal } from '../../../src/cli/audit/journal.ts';
+import { readJournal } from '../../../src/cli/commands/audit/journal.ts';
 import { parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { requirePrograms } from '../../support/programs.ts';

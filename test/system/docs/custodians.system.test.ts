@@ -11,7 +11,8 @@ import { programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 
-// Subjects: src/server/operator/custodians/ src/cli/custodians src/cli/account src/verify/approvals/
+// Subjects: src/server/operator/custodians/ src/cli/commands/custodians src/cli/commands/account
+// src/verify/approvals/
 await requirePrograms('bash', 'age', 'ssh-keygen');
 const server = await startServer();
 after(() => server.stop());

@@ -10,9 +10,9 @@ import { after, test } from 'node:test';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import * as own from '../../../src/base/aws/shapes/lockholm.ts';
-import { ApiClient } from '../../../src/cli/api-client.ts';
-import { loadProfile } from '../../../src/cli/api-profile.ts';
-import { formatSecrets, readSecretsFile } from '../../../src/cli/hsm/secrets-file.ts';
+import { ApiClient } from '../../../src/cli/client/api-client.ts';
+import { loadProfile } from '../../../src/cli/client/api-profile.ts';
+import { formatSecrets, readSecretsFile } from '../../../src/cli/terminal/secrets-file.ts';
 import {
   expectPut,
   expectRefusal,
@@ -30,7 +30,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-// Subjects: src/keys/hsm/ src/cli/hsm src/cli/key-store
+// Subjects: src/keys/hsm/ src/cli/commands/hsm src/cli/commands/key-store
 await requirePrograms('bash', 'python-clients');
 const folder = await temporaryFolder();
 const path = (...names: string[]) => join(folder.path, ...names);

@@ -11,9 +11,9 @@ import { rootCertificates } from 'node:tls';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import * as own from '../../../src/base/aws/shapes/lockholm.ts';
-import { ApiClient } from '../../../src/cli/api-client.ts';
-import { loadProfile } from '../../../src/cli/api-profile.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { ApiClient } from '../../../src/cli/client/api-client.ts';
+import { loadProfile } from '../../../src/cli/client/api-profile.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
@@ -24,8 +24,8 @@ import { startServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { root } from '../clients/environment.ts';
 
-// Subjects: src/keys/hsm-host/ src/cli/hsm src/cli/key-store src/server/services/cloudhsm/
-// Subjects: src/keys/hosts/ src/cli/machine src/cli/init src/cli/doctor
+// Subjects: src/keys/hsm-host/ src/cli/commands/hsm src/cli/commands/key-store src/server/services/cloudhsm/
+// Subjects: src/keys/hosts/ src/cli/commands/machine src/cli/commands/init src/cli/commands/doctor
 await requirePrograms('python-clients', 'bash');
 const folder = await temporaryFolder();
 const path = (name: string) => join(folder.path, name);

@@ -7,7 +7,7 @@ import { read } from '../../house/source.ts';
 import { anyCaller, credentialsIn, succeeded } from '../../support/any-service.ts';
 import { startServer } from '../../support/server.ts';
 
-// Subjects: src/cli/init src/cli/seal packaging/helm/
+// Subjects: src/cli/commands/init src/cli/commands/seal packaging/helm/
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-secrets-page-'));
 after(() => rmSync(folder, { recursive: true, force: true }));

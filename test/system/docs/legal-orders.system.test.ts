@@ -8,8 +8,8 @@ import { mkdtempDisposable } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
-import { collectArchive } from '../../../src/cli/orders/archive.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
+import { collectArchive } from '../../../src/cli/commands/orders/archive.ts';
 import { signedText } from '../../../src/verify/approvals/signed-file.ts';
 import { s3Caller } from '../../server/services/s3/s3-raw.ts';
 import { succeeded } from '../../support/any-service.ts';
@@ -20,7 +20,7 @@ import { programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 
-// Subjects: src/server/orders/ src/cli/orders
+// Subjects: src/server/orders/ src/cli/commands/orders
 await requirePrograms('bash', 'age', 'tar', 'ssh-keygen');
 
 async function appoint(data: string, cwd: string): Promise<void> {

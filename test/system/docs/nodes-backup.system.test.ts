@@ -24,9 +24,8 @@ import { sql, startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { endpointOf, startProcess, type TestServer } from '../../support/server.ts';
 
-// Subjects: src/server/backup/ src/cli/backup src/cli/upgrade.ts docs/deployment/high-availability.md
-// Subjects: src/server/recovery/
-// Subjects: docs/operations/upgrading.md
+// Subjects: src/server/backup/ src/cli/commands/backup src/cli/commands/admin/upgrade.ts
+// docs/deployment/high-availability.md Subjects: src/server/recovery/ Subjects: docs/operations/upgrading.md
 await requirePrograms('postgres', 'bash');
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-nodes-backup-'));
 const postgres = await startPostgres();

@@ -23,7 +23,7 @@ import { clientModule, reachCluster } from '../../support/p11-kit.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { findModule } from '../../support/tokens.ts';
 
-// Subjects: src/cli/hsm-bridge/ src/keys/hsm/ examples/hsm/ docs/kms/cloudhsm-clusters.md
+// Subjects: src/cli/pkcs11-bridge/ src/keys/hsm/ examples/hsm/ docs/kms/cloudhsm-clusters.md
 // docs/kms/custom-key-stores.md
 await requirePrograms(
   'bash',

@@ -7,7 +7,7 @@ import { runShell, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 
-// Subjects: src/policy/ src/cli/policy
+// Subjects: src/policy/ src/cli/commands/policy
 await requirePrograms('bash');
 
 let folder: string;

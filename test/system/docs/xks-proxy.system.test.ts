@@ -15,7 +15,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 import { clientEnvironment, kmsClient, root } from '../clients/environment.ts';
 
-// Subjects: src/server/services/xks/ src/cli/xks
+// Subjects: src/server/services/xks/ src/cli/commands/xks
 await requirePrograms('python-clients', 'bash');
 
 const PAGE = 'docs/kms/xks-proxy.md';

@@ -1,6 +1,6 @@
 /** The shape of a row of the table of ordinary events, and what is checked for each. */
 import assert from 'node:assert/strict';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { allProblems } from '../../../src/server/operator/subsystems.ts';
 import { type Checker, type Load, type Result, until } from '../../../tools/cluster/checker.ts';
 import type { Client } from '../../../tools/cluster/client.ts';

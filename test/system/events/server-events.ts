@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { renameSync, rmSync, statfsSync, symlinkSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { until } from '../../../tools/cluster/checker.ts';
 import { s3Caller } from '../../server/services/s3/s3-raw.ts';
 import { anyCaller, element, succeeded } from '../../support/any-service.ts';

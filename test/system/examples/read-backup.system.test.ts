@@ -23,7 +23,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { python, root } from '../clients/environment.ts';
 
 // Subjects: examples/read-backup/ src/server/backup/repository/ src/server/services/s3/envelope/
-// Subjects: src/keys/engine/ src/keys/seal/ src/cli/init/recovery-readme.ts
+// Subjects: src/keys/engine/ src/keys/seal/ src/cli/setup/recovery-readme.ts
 await requirePrograms('python-clients');
 
 const folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-read-backup-'));

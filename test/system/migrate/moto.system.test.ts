@@ -11,7 +11,8 @@ import { startServer } from '../../support/server.ts';
 import { createAccount, createHome, createLiveBuckets, LIVE_BUCKETS, MIGRATE, s3Of } from './sides.ts';
 import { ACCOUNT, runStory } from './story.ts';
 
-// Subjects: src/cli/migrate src/server/services/kms/migration/ src/server/services/s3/model/migration/
+// Subjects: src/cli/commands/migrate src/server/services/kms/migration/
+// src/server/services/s3/model/migration/
 await requirePrograms('moto', 'python-clients', 'sops');
 
 const credentials = { accessKeyId: 'testing', secretAccessKey: 'testing' };

@@ -10,7 +10,8 @@ import { reservePorts } from '../../support/free-address.ts';
 import { findProgram, requirePrograms, skipFile } from '../../support/programs.ts';
 import { machinePath, skipWithoutLightMachines, startLightMachine } from './light-machine.ts';
 
-// Subjects: src/cli/off-site/ src/cli/doctor src/cli/machine/add.ts packaging/lockholm-pull
+// Subjects: src/cli/off-site-backup/ src/cli/commands/doctor src/cli/commands/machine/add.ts
+// packaging/lockholm-pull
 await requirePrograms('bash', 'nsenter', 'rsync', 'script', 'ssh-keygen', 'unshare');
 await skipFile(skipWithoutLightMachines());
 await requirePrograms('sshd');

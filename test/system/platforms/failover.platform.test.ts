@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { until } from '../../../tools/cluster/checker.ts';
 import { Ledger } from '../../server/recovery/site.ts';
 import { requirePrograms } from '../../support/programs.ts';

@@ -9,7 +9,7 @@ import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { statedHeaders } from '../../../src/base/aws/migration.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
-import { callApproved, callOperator } from '../../../src/cli/operator-client.ts';
+import { callApproved, callOperator } from '../../../src/cli/client/operator-client.ts';
 import { eventsOf } from '../../server/operator/custodians/tenant.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians, signedBy } from '../../support/custodians.ts';

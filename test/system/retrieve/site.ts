@@ -5,7 +5,7 @@ import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
 import { type PutObjectCommandInput, S3 } from '@aws-sdk/client-s3';
 import { storePath } from '../../../src/base/files/data-files.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { openUnverifiedRows } from '../../../src/server/platform/database/sqlite/inspect.ts';
 import { objectTable } from '../../../src/server/services/s3/index.ts';

@@ -3,7 +3,7 @@
  * is dealt with a day later, so the daily chores meet it in between.
  */
 import assert from 'node:assert/strict';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { flipped } from '../../server/scrub/estate.ts';
 import type { Random } from '../../support/random.ts';
 import { eventually, skip } from './clock.ts';

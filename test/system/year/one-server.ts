@@ -1,7 +1,7 @@
 /** One server that `lockholm init` has made, with its own CA and a backup folder. */
 import { copyFileSync, readdirSync, renameSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { Machine } from './machine.ts';
 import { bytesIn } from './resources.ts';
 import { addressOf, dataOf, Site, sealOf } from './site.ts';

@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { person, runFile, signedBy } from '../../support/custodians.ts';
 import { eventually, HOUR_MS } from './clock.ts';
 import type { Machine } from './machine.ts';

@@ -1,10 +1,10 @@
 /** Reads everything in the bucket that the customer's own server uses, and looks for lines of the file. */
 import assert from 'node:assert/strict';
 import { GetObjectCommand, ListObjectsV2Command } from '@aws-sdk/client-s3';
-import { PROVIDERS_BUCKET as Bucket } from '../arrangement.ts';
-import type { Server } from '../server.ts';
+import { PROVIDERS_BUCKET as Bucket } from '../common/arrangement.ts';
+import type { Server } from '../common/server.ts';
+import type { TourFile } from '../common/tour-file.ts';
 import { clientsOf } from '../tenant/clients.ts';
-import type { TourFile } from '../tour-file.ts';
 import type { Attempt } from './attempt.ts';
 
 export async function askBucket(provider: Server, { bytes, lines }: TourFile): Promise<Attempt> {

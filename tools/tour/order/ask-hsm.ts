@@ -3,8 +3,8 @@ import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
 import { NAME_SIZE } from '../../../src/keys/engine/protocol/ciphertext.ts';
 import { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { KMS_USER } from '../../../src/server/services/kms/key-store.ts';
+import { assertSameFile, type TourFile } from '../common/tour-file.ts';
 import { addressOf } from '../tenant/hsm-cluster.ts';
-import { assertSameFile, type TourFile } from '../tour-file.ts';
 import { type Attempt, attempt } from './attempt.ts';
 import type { InHsm, SeizedFolder } from './seized-folder.ts';
 

@@ -1,10 +1,10 @@
 /** The operator removes a warrant's entries by putting back the data folder from before it. */
 import assert from 'node:assert/strict';
 import * as model from '../../../src/base/aws/shapes/lockholm.ts';
-import { ApiClient } from '../../../src/cli/api-client.ts';
-import { allPages } from '../../../src/cli/task.ts';
-import { step } from '../screen.ts';
-import { freePort, lockholm, type Server, serve } from '../server.ts';
+import { ApiClient } from '../../../src/cli/client/api-client.ts';
+import { allPages } from '../../../src/cli/client/task.ts';
+import { step } from '../common/screen.ts';
+import { freePort, lockholm, type Server, serve } from '../common/server.ts';
 
 /** Throws unless the tenant's check passes on the server, and fails on the earlier folder. */
 export async function coverUp(server: Server, earlier: string, state: string): Promise<void> {

@@ -5,10 +5,10 @@
 
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
 import { GetObjectCommand } from '@aws-sdk/client-s3';
-import { type Arrangement, BUCKET } from '../arrangement.ts';
-import type { Server } from '../server.ts';
+import { type Arrangement, BUCKET } from '../common/arrangement.ts';
+import type { Server } from '../common/server.ts';
+import { assertSameFile, hashOf, type TourFile } from '../common/tour-file.ts';
 import { type Clients, clientsOf } from '../tenant/clients.ts';
-import { assertSameFile, hashOf, type TourFile } from '../tour-file.ts';
 import { askHsm } from './ask-hsm.ts';
 import { type Attempt, attempt } from './attempt.ts';
 import { SeizedFolder } from './seized-folder.ts';

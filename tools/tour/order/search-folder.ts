@@ -1,9 +1,9 @@
 /** Searches every file in a folder for plaintext and for secrets. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import type { Server } from '../server.ts';
-import type { Secret } from '../tenant/tenant.ts';
-import type { TourFile } from '../tour-file.ts';
+import type { Server } from '../common/server.ts';
+import type { TourFile } from '../common/tour-file.ts';
+import type { Secret } from '../tenant/secret.ts';
 
 interface Needle extends Secret {
   /** The file that is meant to contain this secret. */

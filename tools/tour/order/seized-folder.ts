@@ -34,7 +34,7 @@ import { ObjectReader } from '../../../src/server/services/s3/envelope/reader.ts
 import { type S3Root, s3RootBinding } from '../../../src/server/services/s3/envelope/s3-root.ts';
 import { bucketArn, CONTEXT_KEY, objectArn } from '../../../src/server/services/s3/model/names.ts';
 import { type BucketRow, bindingOf, type ObjectRow } from '../../../src/server/services/s3/model/rows.ts';
-import { BUCKET } from '../arrangement.ts';
+import { BUCKET } from '../common/arrangement.ts';
 import { copyFolder } from './copy-folder.ts';
 
 const TABLES = ['key', 'material', 's3-root', 'bucket', 'object', 'key-store', 'store-credential'] as const;

@@ -8,14 +8,14 @@ import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption
 import { unpackTar } from 'modern-tar';
 import * as cloudTrail from '../../../src/base/aws/shapes/cloudtrail.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
-import { ApiClient } from '../../../src/cli/api-client.ts';
-import { allPages } from '../../../src/cli/task.ts';
+import { ApiClient } from '../../../src/cli/client/api-client.ts';
+import { allPages } from '../../../src/cli/client/task.ts';
 import { establishCustodians, signedBy } from '../../../test/support/custodians.ts';
-import { BUCKET } from '../arrangement.ts';
-import { step } from '../screen.ts';
-import { lockholm, type Server } from '../server.ts';
+import { BUCKET } from '../common/arrangement.ts';
+import { step } from '../common/screen.ts';
+import { lockholm, type Server } from '../common/server.ts';
+import { assertSameFile, type TourFile } from '../common/tour-file.ts';
 import type { Tenant } from '../tenant/tenant.ts';
-import { assertSameFile, type TourFile } from '../tour-file.ts';
 import { copyFolder } from './copy-folder.ts';
 import { coverUp } from './cover-up.ts';
 

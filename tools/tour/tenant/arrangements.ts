@@ -11,14 +11,14 @@ import type { WayId } from '../../../src/base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { requestIdOf } from '../../../src/keys/hsm/client/quorum.ts';
 import { keyUsages, wrapMechanisms } from '../../../src/keys/hsm/protocol/values.ts';
-import { type Arrangement, BUCKET } from '../arrangement.ts';
-import { step } from '../screen.ts';
-import { lockholm } from '../server.ts';
-import { hashOf, type TourFile } from '../tour-file.ts';
+import { type Arrangement, BUCKET } from '../common/arrangement.ts';
+import { step } from '../common/screen.ts';
+import { lockholm } from '../common/server.ts';
+import { hashOf, type TourFile } from '../common/tour-file.ts';
 import type { Clients } from './clients.ts';
 import { newPassword, type TenantCluster } from './hsm-cluster.ts';
 import { importInto, wrapForImport, wrappingKeyFor } from './importing.ts';
-import type { Secret } from './tenant.ts';
+import type { Secret } from './secret.ts';
 
 interface Parts {
   readonly clients: Clients;

@@ -2,7 +2,7 @@
 import { CloudHSMV2Client } from '@aws-sdk/client-cloudhsm-v2';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { S3Client } from '@aws-sdk/client-s3';
-import type { Server } from '../server.ts';
+import type { Server } from '../common/server.ts';
 
 export interface Clients {
   readonly kms: KMSClient;

@@ -11,12 +11,12 @@ import {
   DescribeClustersCommand,
   InitializeClusterCommand,
 } from '@aws-sdk/client-cloudhsm-v2';
-import { fetchUnverifiedIdentity } from '../../../src/cli/hsm/unverified-identity.ts';
+import { fetchUnverifiedIdentity } from '../../../src/cli/hsm-client/unverified-identity.ts';
 import { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { userRoles } from '../../../src/keys/hsm/protocol/values.ts';
-import { waitFor } from '../poll.ts';
+import { waitFor } from '../common/poll.ts';
 import type { CustomerCa } from './customer-ca.ts';
-import type { Secret } from './tenant.ts';
+import type { Secret } from './secret.ts';
 
 const ZONES = ['us-east-1a', 'us-east-1b'] as const;
 const SUBNETS = ['subnet-0a1b2c3d', 'subnet-4e5f6071'];

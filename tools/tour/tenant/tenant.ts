@@ -1,10 +1,10 @@
 /** The customer, who stores the file in each way and holds the secrets that the provider lacks. */
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
 import type { WayId } from '../../../src/base/aws/shapes/lockholm.ts';
-import type { Arrangement } from '../arrangement.ts';
-import { step } from '../screen.ts';
-import type { Server } from '../server.ts';
-import type { TourFile } from '../tour-file.ts';
+import type { Arrangement } from '../common/arrangement.ts';
+import { step } from '../common/screen.ts';
+import type { Server } from '../common/server.ts';
+import type { TourFile } from '../common/tour-file.ts';
 import {
   createBucket,
   customerManaged,
@@ -17,11 +17,7 @@ import { type Clients, clientsOf } from './clients.ts';
 import { CustomerCa } from './customer-ca.ts';
 import { TenantCluster } from './hsm-cluster.ts';
 import { connectedStore, disconnect } from './key-store.ts';
-
-export interface Secret {
-  readonly name: string;
-  readonly bytes: Buffer;
-}
+import { type Secret } from './secret.ts';
 
 /** The customer's account on one server of the provider. */
 export interface Tenant {

@@ -2,7 +2,7 @@
 
 import type { CompareEncryptionResponse } from '../../../src/base/aws/shapes/lockholm.ts';
 import type { Report, SubjectReport } from '../../../src/server/custody/model/report.ts';
-import type { Arrangement } from '../arrangement.ts';
+import type { Arrangement } from '../common/arrangement.ts';
 import type { Attempt, Gain } from '../order/attempt.ts';
 import { expectedOf } from './expected.ts';
 import { rowOf, subjectIn } from './reports.ts';

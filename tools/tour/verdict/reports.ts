@@ -2,7 +2,7 @@
 
 import type { Report, RowReport, SubjectReport } from '../../../src/server/custody/model/report.ts';
 import { unpackReport } from '../../../src/server/custody/report/packed.ts';
-import { lockholm } from '../server.ts';
+import { lockholm } from '../common/server.ts';
 
 export async function reportOf(data: string): Promise<Report> {
   return unpackReport(JSON.parse(await lockholm('custody', 'report', '--json', '--data', data)));

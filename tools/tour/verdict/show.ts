@@ -3,7 +3,7 @@
 import { type CompareEncryptionResponse, wayIdValues } from '../../../src/base/aws/shapes/lockholm.ts';
 import { wayNames } from '../../../src/server/custody/suppose/way-words.ts';
 import { ways } from '../../../src/server/custody/suppose/ways.ts';
-import { line, paragraph, table } from '../screen.ts';
+import { line, paragraph, table } from '../common/screen.ts';
 import type { Result } from './check.ts';
 
 export function showObtained(results: readonly Result[]): void {

@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { cloneProgram } from '../../bootstrap/program.mjs';
-import { lockholm, serve } from '../../tour/server.ts';
+import { lockholm, serve } from '../../tour/common/server.ts';
 import type { Gate } from './gate.ts';
 
 export interface Places {

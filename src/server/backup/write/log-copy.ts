@@ -10,6 +10,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { eventAt } from '../../history/history.ts';
 import type { JournalBlock, ServerJournal } from '../../platform/audit/contract.ts';
 import {
   encodeLogFrame,
@@ -22,7 +23,6 @@ import { encodeBlock } from '../../platform/audit/journal/format.ts';
 import type { JournalStore } from '../../platform/audit/journal/store.ts';
 import { snapshotLog } from '../../platform/audit/journal/transfer.ts';
 import type { LogAuthenticator } from '../../platform/database/rows-contract.ts';
-import { eventAt } from '../../recovery/history/history.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { type ArchiveWriter, openArchive, proofRow } from '../repository/archive.ts';
 import { COPY_CHUNK, type ReadChunk } from '../repository/copies.ts';

@@ -12,6 +12,7 @@ import { declarationsIn, suppliedIssuersOf } from '../../custody/records/declara
 import { readKeyHosts } from '../../custody/records/key-hosts.ts';
 import { CustodyThread } from '../../custody/thread/client.ts';
 import type { FrontSources } from '../../custody/thread/messages.ts';
+import { gapWarnings } from '../../history/gaps.ts';
 import { newLogWarnings } from '../../log-tree/identity.ts';
 import { rowWarnings } from '../../log-tree/operations/refused-rows.ts';
 import type { ServerTree } from '../../log-tree/tree/tree.ts';
@@ -22,7 +23,6 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
 import { kindNames } from '../../platform/machines/names.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
-import { gapWarnings } from '../../recovery/history/gaps.ts';
 import type { Domain } from '../../rotation/domain-keys/domain.ts';
 import { cloudHsmService, ReportReadings, weakenQuorum } from '../../services/cloudhsm/index.ts';
 import { DESTROY, ERASE, EXPIRE, kmsService } from '../../services/kms/index.ts';

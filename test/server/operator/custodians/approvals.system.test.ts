@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { after, test } from 'node:test';
 import { CreateKeyCommand, EncryptCommand, ListKeysCommand } from '@aws-sdk/client-kms';
 import type { JsonObject } from '../../../../src/base/text/json.ts';
-import { callUnchecked } from '../../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../../src/cli/client/operator-client.ts';
 import type { Statement } from '../../../../src/verify/approvals/actions.ts';
 import type { Rules } from '../../../../src/verify/approvals/rules.ts';
 import type { SignedFile } from '../../../../src/verify/approvals/signed-file.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { structure } from '../../../../src/base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../../src/base/clock.ts';
-import { callUnchecked } from '../../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../../src/cli/client/operator-client.ts';
 import { putRules } from '../../../../src/server/operator/custodians/operations/put-rules.ts';
 import { trustedTimeOfPoint } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { isReviewOverdue, listActions } from '../../../../src/server/platform/service/custodians/actions.ts';

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { after, before, mock, test } from 'node:test';
 import { setDefaultCACertificates } from 'node:tls';
 import { DAY_MS } from '../../../../src/base/clock.ts';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { allProblems } from '../../../../src/server/operator/subsystems.ts';
 import { openLocalAuthority } from '../../../../src/server/operator/tls/local-authority.ts';
 import { HsmUser, waitFor, ZONES } from '../../../support/cloudhsm.ts';

@@ -3,7 +3,7 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { auditTail, type Output } from '../../../../src/cli/audit/tail.ts';
+import { auditTail, type Output } from '../../../../src/cli/commands/audit/tail.ts';
 import { openJournal } from '../../../support/journal.ts';
 import { event, NODE, temporaryFolder } from '../../platform/audit/sample.ts';
 

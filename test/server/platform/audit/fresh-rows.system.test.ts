@@ -10,7 +10,7 @@ import * as kms from '@aws-sdk/client-kms';
 import { GetSessionTokenCommand, STSClient } from '@aws-sdk/client-sts';
 import { storePath } from '../../../../src/base/files/data-files.ts';
 import { OPERATOR_ACCOUNT } from '../../../../src/base/ids.ts';
-import { callOperator, OperatorFailure } from '../../../../src/cli/operator-client.ts';
+import { callOperator, OperatorFailure } from '../../../../src/cli/client/operator-client.ts';
 import { credentialsSection, type ProfileKey } from '../../../../src/server/operator/accounts/aws-files.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { establishCustodians, runApproved } from '../../../support/custodians.ts';

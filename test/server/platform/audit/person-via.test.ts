@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Caller, SessionClaims } from '../../../../src/base/aws/call.ts';
-import { originLabel } from '../../../../src/cli/audit/line.ts';
+import { originLabel } from '../../../../src/cli/commands/audit/line.ts';
 import { summarize } from '../../../../src/server/platform/audit/event-summary.ts';
 import { sessionCaller } from '../../../../src/server/platform/auth/session.ts';
 import { personClaims } from '../../../../src/server/services/sts/people.ts';

@@ -13,9 +13,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { readJournal } from '../../../../src/cli/audit/journal.ts';
-import { registerAudit } from '../../../../src/cli/audit.ts';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
+import { registerAudit } from '../../../../src/cli/commands/audit/index.ts';
+import { readJournal } from '../../../../src/cli/commands/audit/journal.ts';
 import { createSealFile } from '../../../../src/keys/seal/file/file.ts';
 import { configSection, credentialsSection } from '../../../../src/server/operator/accounts/aws-files.ts';
 import { findFrames } from '../../../../src/server/platform/audit/journal/local/frames.ts';

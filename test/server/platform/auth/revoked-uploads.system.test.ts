@@ -5,7 +5,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
-import { callUnchecked } from '../../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../../src/cli/client/operator-client.ts';
 import { until } from '../../../../tools/cluster/checker.ts';
 import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../../../support/any-service.ts';
 import { startNodes } from '../../../support/nodes.ts';

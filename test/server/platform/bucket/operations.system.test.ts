@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process';
 import { after, test } from 'node:test';
 import { orderArchivePath } from '../../../../src/base/files/data-files.ts';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
-import { waitForArchive } from '../../../../src/cli/orders/archive.ts';
+import { waitForArchive } from '../../../../src/cli/commands/orders/archive.ts';
 import type { BucketSettings } from '../../../../src/server/platform/bucket/settings.ts';
 import { succeeded } from '../../../support/any-service.ts';
 import { bucketFlags, searchBucket, startLockholmStore } from '../../../support/buckets.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { storePath } from '../../../../src/base/files/data-files.ts';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import type { RowRef } from '../../../../src/server/platform/database/contract.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
 import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';

@@ -4,7 +4,7 @@ import { globSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { storePath } from '../../../../src/base/files/data-files.ts';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { PAGE_SIZE } from '../../../../src/server/platform/database/sqlite/padding.ts';
 import { anyCaller, succeeded } from '../../../support/any-service.ts';
 import { failingSync } from '../../../support/failing-sync.ts';

@@ -6,7 +6,7 @@ import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
 import pg from 'pg';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { PostgresJournalStore } from '../../../../src/server/platform/audit/journal/postgres-store.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
 import type { Prepared } from '../../../../src/server/platform/database/postgres/database.ts';

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { EncryptCommand } from '@aws-sdk/client-kms';
-import { callUnchecked } from '../../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../../src/cli/client/operator-client.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../../../support/any-service.ts';
 import { HsmUser, SUBNETS, waitFor, ZONES } from '../../../support/cloudhsm.ts';
 import { type RawOptions, rawCaller } from '../../../system/clients/raw.ts';

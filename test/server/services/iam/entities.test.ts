@@ -1,7 +1,7 @@
 /** IAM's rules for entities and their policies: quotas, conflicts, repeated calls, lists and simulations. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { callUnchecked } from '../../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../../src/cli/client/operator-client.ts';
 import { anyCaller, credentialsIn, element, policyOf } from '../../../support/any-service.ts';
 import { startServer } from '../../../support/server.ts';
 import { ALLOW, ARN, callsOf, numbered, roleNamed, TRUST, tagsNamed } from './calls.ts';

@@ -8,8 +8,8 @@ import {
   EncryptCommand,
   PutKeyPolicyCommand,
 } from '@aws-sdk/client-kms';
-import { readJournal } from '../../../../src/cli/audit/journal.ts';
-import { callUnchecked } from '../../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../../src/cli/client/operator-client.ts';
+import { readJournal } from '../../../../src/cli/commands/audit/journal.ts';
 import type { ListedAccess } from '../../../../src/server/operator/custody/list-access.ts';
 import { parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { lockholm } from '../../../support/command-line.ts';

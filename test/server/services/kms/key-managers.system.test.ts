@@ -1,7 +1,7 @@
 /** Which principals manage a key and its grants, on a server with users and roles. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { callUnchecked } from '../../../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../../../src/cli/client/operator-client.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../../../support/any-service.ts';
 import { startServer } from '../../../support/server.ts';
 import { ARN, callsOf, roleNamed } from '../iam/calls.ts';

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { after, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { KEY_ID_TAG, KEY_SOURCE_TAG, statedHeaders } from '../../../../src/base/aws/migration.ts';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { lockholmService } from '../../../../src/server/services/lockholm/index.ts';
 import { xksService } from '../../../../src/server/services/xks/index.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../../../support/any-service.ts';

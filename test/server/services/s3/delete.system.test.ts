@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { readJournal } from '../../../../src/cli/audit/journal.ts';
+import { readJournal } from '../../../../src/cli/commands/audit/journal.ts';
 import { parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
 import { collect } from '../../platform/audit/sample.ts';

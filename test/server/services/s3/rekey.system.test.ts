@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { registerRekey } from '../../../../src/cli/rekey.ts';
+import { registerRekey } from '../../../../src/cli/commands/key/rekey.ts';
 import { anyCaller, element, succeeded } from '../../../support/any-service.ts';
 import { waitFor } from '../../../support/cloudhsm.ts';
 import { inThisProcess, lockholm } from '../../../support/command-line.ts';

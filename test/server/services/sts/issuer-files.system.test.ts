@@ -8,7 +8,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { AskCustodyResponse } from '../../../../src/base/aws/shapes/lockholm.ts';
-import { callOperator, callUnchecked } from '../../../../src/cli/operator-client.ts';
+import { callOperator, callUnchecked } from '../../../../src/cli/client/operator-client.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../../../support/any-service.ts';
 import { draft, establishCustodians, runApproved, runFile, signedBy } from '../../../support/custodians.ts';
 import { CLUSTER_ISSUER, type ClusterKey, newClusterKey } from '../../../support/oidc-issuer.ts';

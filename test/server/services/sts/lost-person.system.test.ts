@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { registerAccount } from '../../../../src/cli/account.ts';
-import { resolveDataFolders } from '../../../../src/cli/program.ts';
+import { registerAccount } from '../../../../src/cli/commands/account/index.ts';
+import { resolveDataFolders } from '../../../../src/cli/program/program.ts';
 import { personId } from '../../../../src/server/platform/auth/people.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../../../support/any-service.ts';
 import { inThisProcess } from '../../../support/command-line.ts';

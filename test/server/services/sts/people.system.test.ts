@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type * as model from '../../../../src/base/aws/shapes/lockholm.ts';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../../../support/any-service.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { apiOf, consoleUrlOf } from '../../../support/console.ts';

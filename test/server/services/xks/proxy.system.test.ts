@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { encodeName, SCHEME_ENGINE } from '../../../../src/keys/engine/protocol/ciphertext.ts';
 import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../../../support/any-service.ts';
 import { waitFor } from '../../../support/cloudhsm.ts';

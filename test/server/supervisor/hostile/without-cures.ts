@@ -43,7 +43,7 @@ const edits: readonly Edit[] = [
   ['base/processes/socket-pair.ts', '  libc ??= loadLibc();', `${PAIR_BY_LISTENER}$&`],
   ['keys/seal/permit.ts', 'const folder = dirname(seal);', '$& writePermit(seal, change);'],
   ['keys/seal/server-seal.ts', "dirname(seal), 'next-seal'", "dirname(seal), '../data/next-seal'"],
-  ['cli/serve.ts', 'dirname(seal) !== data', 'false'],
+  ['cli/commands/serve.ts', 'dirname(seal) !== data', 'false'],
 ];
 
 function applyEdit(source: string, [file, cure, replacement]: Edit): string {

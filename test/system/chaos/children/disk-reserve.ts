@@ -1,7 +1,7 @@
 /** Uploads try to fill a small file system. */
 import assert from 'node:assert/strict';
 import { freeSpace } from '../../../../src/base/files/disk-space.ts';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { expectPut, expectRefusal, type S3Call } from '../../../server/services/s3/s3-raw.ts';
 import { eventually } from './disk.ts';
 

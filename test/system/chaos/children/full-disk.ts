@@ -5,7 +5,7 @@
 import { rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { KMS, KMSServiceException, LimitExceededException } from '@aws-sdk/client-kms';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { startServer } from '../../../support/server.ts';
 import { readCredentials } from '../../clients/environment.ts';
 import { eventually, fill, healthy } from './disk.ts';

@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { freeSpace } from '../../../../src/base/files/disk-space.ts';
 import { FIRST_ACCOUNT as GREEDY } from '../../../../src/base/ids.ts';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { services } from '../../../../src/server/services/index.ts';
 import type { Sample } from '../../../server/platform/auth/sample-requests.ts';
 import { type S3Options, type S3Reply, s3Caller } from '../../../server/services/s3/s3-raw.ts';

@@ -8,7 +8,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
-import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { until } from '../../../../tools/cluster/checker.ts';
 import { type Ledger, untilRecovered } from '../../../server/recovery/site.ts';
 import { sql } from '../../../support/postgres.ts';

@@ -1,0 +1,286 @@
+/**
+ * Finds the server and the credentials with which CLI commands call Lockholm's public APIs.
+ *
+ * This extends the standard resolution of AWS profiles in two ways. It also reads the client files in a local
+ * data folder, and it keeps leftover environment variables of a test server from being mixed with a real
+ * server's profile. There is no default endpoint, so a call never goes to AWS by accident.
+ */
+
+import { join } from 'node:path';
+import type { ConnectionOptions } from 'node:tls';
+import type { AwsCredentials } from '../../base/aws/credentials.ts';
+import { ProfileError } from '../../base/aws/profiles/errors.ts';
+import {
+  awsFiles,
+  type Environment,
+  type Profiles,
+  readProfiles,
+  type Section,
+  settingsOf,
+} from '../../base/aws/profiles/files.ts';
+import {
+  endpointVariable,
+  hasProfileVariable,
+  profileNameOf,
+  type ResolvedProfile,
+  readCaBundle,
+  resolveProfile,
+  withoutVariables,
+} from '../../base/aws/profiles/resolve.ts';
+import { type CredentialSource, firstSourceOf, noCredentials } from '../../base/aws/profiles/source.ts';
+import { requireTrustedFiles } from '../../base/aws/profiles/trust.ts';
+import { isUntrusted } from '../../base/net/connection-error.ts';
+import type { ServerOptions } from '../program/program.ts';
+import { Failure } from '../terminal/failure.ts';
+import { type OptionsOf, type OrUndefined, optionGroup } from '../terminal/options.ts';
+import { quoteForShell } from '../terminal/output.ts';
+import type { StsServer } from './sts-client.ts';
+import { unsetCommand } from './variable-commands.ts';
+
+export interface CaFile {
+  readonly path: string;
+  /** Whether the path comes from AWS_CA_BUNDLE, which overrides the profile. */
+  readonly isOverride: boolean;
+  /** Whether the file has several certificates, like the system's store, and so must not be overwritten. */
+  readonly isShared: boolean;
+}
+
+/** Everything that a command needs to call a server's public APIs. */
+export interface Profile {
+  readonly endpoint: URL;
+  readonly region: string;
+  readonly credentials: AwsCredentials;
+  /**
+   * Returns current credentials, and is set only if credentials expire. Call it for each request: it renews
+   * them only shortly before they expire. Rejects with a Failure.
+   */
+  readonly renew?: (() => Promise<AwsCredentials>) | undefined;
+  /** The certificates to trust instead of the system's, in PEM. */
+  readonly ca: string | undefined;
+  /** The file that `ca` comes from. */
+  readonly caFile?: CaFile | undefined;
+  /** Further TLS options, which take precedence over `ca`. */
+  readonly tls?: ConnectionOptions | undefined;
+  /** The public key that verifies the server's audit log. `lockholm login` takes it from the join file. */
+  readonly logKey?: string;
+}
+
+/** Adds the options of `ProfileOptions`, except `--data`. */
+export const addProfileOptions = optionGroup((command) =>
+  command
+    .option('--profile <name>', 'the profile to use from your AWS config and credentials files')
+    .option('--endpoint-url <url>', 'the server URL (default: the profile’s endpoint_url)')
+    .option('--region <name>', 'the Region (default: the profile’s Region)'),
+);
+
+export type ProfileOptions = Pick<ServerOptions, 'data'> & OrUndefined<OptionsOf<typeof addProfileOptions>>;
+
+/**
+ * The service whose endpoint a command uses by default. A command sends all its calls to one server, and that
+ * must be the server with the keys: an emulator that serves other services lacks Lockholm's own API.
+ */
+export const MAIN_SERVICE = 'kms';
+
+/** Whether a variable selects a profile or a server. */
+export const hasServerVariable = (env: Environment): boolean =>
+  hasProfileVariable(env) || endpointVariable(env, MAIN_SERVICE) !== undefined;
+
+/**
+ * Returns the endpoint, Region and credentials for a command.
+ *
+ * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the
+ * user's default profile. If they come without an endpoint, the data folder's is used. A profile that a
+ * variable selects takes precedence over the access key `test` in the environment.
+ * @throws Failure if the endpoint, the Region or the credentials are missing.
+ */
+export async function loadProfile(
+  options: ProfileOptions,
+  env: Environment = process.env,
+  service = MAIN_SERVICE,
+): Promise<Profile> {
+  try {
+    const profile = await selectProfile(options, env, service);
+    const { url, isFromDataFolder, ca, caFile, local } = await findServer(options, env, profile, service);
+    const endpoint = requireEndpoint(url, profile);
+    const region = options.region || profile.region || local.region;
+    if (!region) throw new Failure('The region is missing. Set region in the profile, or use --region.');
+    const source = await requireSource(profile, options, isFromDataFolder);
+    const { lockholm_log_key: logKey } = profile.settings;
+    return {
+      endpoint,
+      region,
+      ...(await openCredentials(profile, source, env, { endpoint, region, ca })),
+      ca,
+      caFile,
+      ...(logKey && { logKey }),
+    };
+  } catch (error) {
+    throw error instanceof ProfileError ? new Failure(error.message) : error;
+  }
+}
+
+function requireEndpoint(url: string | undefined, { ignoresEndpoints }: ResolvedProfile): URL {
+  const endpoint = URL.parse(url ?? '');
+  if (endpoint !== null && ['http:', 'https:'].includes(endpoint.protocol)) return endpoint;
+  throw new Failure(
+    url === undefined && ignoresEndpoints
+      ? "The server's address is ignored, because ignore_configured_endpoint_urls or AWS_IGNORE_CONFIGURED_ENDPOINT_URLS is set. Use --endpoint-url."
+      : "The server's address is missing or is not an HTTP URL. Name a profile with --profile, set its endpoint_url, or use --endpoint-url.",
+  );
+}
+
+/**
+ * Returns the server's URL and CA, which need no credentials, and the data folder's client settings if they
+ * apply.
+ */
+export async function findServer(
+  options: ProfileOptions,
+  env: Environment,
+  profile: ResolvedProfile,
+  service = MAIN_SERVICE,
+) {
+  const named = options.endpointUrl || profile.endpointOf(service);
+  const usesFolder = !profile.settings.endpoint_url && (Boolean(named) || !profile.ignoresEndpoints);
+  const local = usesFolder ? await readClientSettings(options.data) : {};
+  const url = named || local.endpoint_url;
+  const bundle = profile.caBundle || (url === local.endpoint_url && local.ca_bundle);
+  const ca = bundle ? await readCaBundle(bundle, profile.name) : undefined;
+  const isShared = (ca?.match(/BEGIN CERTIFICATE/g) ?? []).length > 1;
+  const caFile = bundle ? { path: bundle, isOverride: Boolean(env.AWS_CA_BUNDLE), isShared } : undefined;
+  return { url, isFromDataFolder: !named, ca, caFile, local };
+}
+
+/**
+ * Reads the default profile in the data folder. Returns no settings if the folder belongs to another user.
+ */
+async function readClientSettings(data: string): Promise<Section> {
+  const config = join(data, 'config');
+  const profiles = await readProfiles([config, config]).catch(() => undefined);
+  return profiles?.config.get('default') ?? {};
+}
+
+/** Resolves the selected profile. Rejects with a ProfileError or a Failure. */
+export async function selectProfile(
+  options: ProfileOptions,
+  env: Environment,
+  service = MAIN_SERVICE,
+): Promise<ResolvedProfile> {
+  const profiles = await findProfiles(options, env);
+  const profile = resolveProfile(profiles, options.profile, env);
+  if (!isChosen(options, env) || !isTestKey(env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY)) return profile;
+  const alone = resolveProfile(profiles, options.profile, withoutVariables(env, TEST_VARIABLES));
+  if (!isForRealServer(alone, service)) return profile;
+  if (options.profile === undefined && !options.endpointUrl) requireOneServer(alone, env, service);
+  return { ...alone, region: alone.region || profile.region };
+}
+
+/** Whether the user has chosen a profile or a credentials file, which then wins over the data folder. */
+const isChosen = ({ profile }: ProfileOptions, env: Environment): boolean =>
+  Boolean(profile || hasProfileVariable(env) || env.AWS_SHARED_CREDENTIALS_FILE);
+
+/** Returns the set of profiles that contains the selected one: the user's own, or the data folder's. */
+export async function findProfiles(options: ProfileOptions, env: Environment): Promise<Profiles> {
+  const name = profileNameOf(options.profile, env);
+  const own = await readProfiles(awsFiles(env));
+  if (options.profile === undefined && env.AWS_ACCESS_KEY_ID) return own;
+  if (isChosen(options, env) && settingsOf(own, name) !== undefined) return own;
+  const local = await readProfiles([join(options.data, 'config'), join(options.data, 'credentials')]);
+  const settings = settingsOf(local, name);
+  if (!settings?.aws_access_key_id || !settings.aws_secret_access_key) return own;
+  // The API process can write these files, so drop any setting that would run a program or send a file.
+  const harmless = Object.entries(settings).filter(([key]) => LOCAL_SETTINGS.test(key));
+  return { ...local, config: new Map([[name, Object.fromEntries(harmless)]]), credentials: new Map() };
+}
+
+const LOCAL_SETTINGS = /^(?:aws_\w+|region|endpoint_url|ca_bundle|lockholm_log_key)$/;
+
+/**
+ * The variables that users of `serve --dev` and LocalStack export. Their access key id and secret are `test`.
+ */
+const TEST_VARIABLES = /^AWS_(?:ENDPOINT_URL|ACCESS_KEY_ID$|SECRET_ACCESS_KEY$|REGION$|DEFAULT_REGION$)/;
+
+const isTestKey = (...parts: readonly (string | undefined)[]): boolean => parts.includes('test');
+
+const isForRealServer = (profile: ResolvedProfile, service: string): boolean =>
+  !isTestKey(profile.settings.aws_access_key_id, profile.settings.aws_secret_access_key) &&
+  profile.endpointOf(service) !== undefined &&
+  profile.findSource() !== undefined;
+
+/**
+ * Throws a Failure if one variable selects a real server's profile, and another a test server. Either may be
+ * the forgotten one, and a wrong guess could send a test's deletion to the real server.
+ */
+function requireOneServer(profile: ResolvedProfile, env: Environment, service: string): void {
+  const variable = endpointVariable(env, service);
+  const [given, own = ''] = [variable && env[variable], profile.endpointOf(service)];
+  if (!variable || URL.parse(given ?? '')?.origin === URL.parse(own)?.origin) return;
+  throw new Failure(
+    `The profile ${profile.name} is for ${own}, but the variables of a test server name ${given}. Choose one:\n` +
+      `  ${unsetCommand(variable, 'AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_REGION', 'AWS_DEFAULT_REGION')}  # for the profile\n` +
+      `  ${unsetCommand('AWS_PROFILE', 'AWS_DEFAULT_PROFILE', 'AWS_SHARED_CREDENTIALS_FILE')}  # for the test server`,
+  );
+}
+
+/** Returns advice if `error` is about a certificate that the CA in `caFile` has not signed. */
+export function untrustedAdvice(error: unknown, caFile: CaFile | undefined): string | undefined {
+  if (!caFile || !isUntrusted(error)) return undefined;
+  const install = caFile.isShared
+    ? `name it in ${caFile.isOverride ? 'AWS_CA_BUNDLE' : "the profile's ca_bundle"}.`
+    : `run: cp ca.pem ${quoteForShell(caFile.path)}`;
+  const advice =
+    `${caFile.path} lacks this server's CA. If the operator has replaced the CA, as after a theft, get the data folder's tls/ca.pem ` +
+    `over a channel that you trust, and ${install}`;
+  if (!caFile.isOverride) return advice;
+  return `${advice}\nAWS_CA_BUNDLE overrides the profile's ca_bundle. To use the profile's, run: unset AWS_CA_BUNDLE`;
+}
+
+/**
+ * The command that selects the first account's root access key, which `lockholm init` moves to the recovery
+ * folder.
+ */
+export const USE_RECOVERY_CREDENTIALS = 'export AWS_SHARED_CREDENTIALS_FILE=RECOVERY_FOLDER/credentials';
+
+/**
+ * Returns the profile's credential source, or throws a Failure. Unlike the AWS CLI, this never falls back to
+ * the machine's instance role, whose credentials are for AWS.
+ */
+async function requireSource(
+  profile: ResolvedProfile,
+  { profile: named, data }: ProfileOptions,
+  isEndpointFromDataFolder: boolean,
+): Promise<CredentialSource> {
+  const source = profile.findSource();
+  if (source === undefined && named !== undefined) throw noCredentials(profile.profiles, named);
+  if (source === undefined)
+    throw new Failure(
+      `No credentials were found in your AWS files or in ${data}. Name a profile with --profile, or another data folder with --data.\n` +
+        `If lockholm init made the server, those of the first account are in its recovery folder: ${USE_RECOVERY_CREDENTIALS}`,
+    );
+  if (isEndpointFromDataFolder && firstSourceOf(source).kind === 'web-identity')
+    throw new Failure(
+      'A web identity token goes only to a server that you name. Set endpoint_url in the profile, or use --endpoint-url.',
+    );
+  await requireTrustedFiles(profile, data);
+  return source;
+}
+
+/**
+ * Caches credential providers, so that a command that loads its profile several times asks for one MFA code.
+ */
+const renewals = new WeakMap<Environment, Map<string, () => Promise<AwsCredentials>>>();
+
+async function openCredentials(
+  profile: ResolvedProfile,
+  source: CredentialSource,
+  env: Environment,
+  server: StsServer,
+): Promise<Pick<Profile, 'credentials' | 'renew'>> {
+  if ('credentials' in source) return { credentials: source.credentials };
+  const { renewingCredentials } = await import('./profile-credentials.ts');
+  const renew = renewals
+    .getOrInsertComputed(env, () => new Map())
+    .getOrInsertComputed(JSON.stringify([server, profile.profiles.files, source]), () =>
+      renewingCredentials(profile, source, server),
+    );
+  return { credentials: await renew(), renew };
+}

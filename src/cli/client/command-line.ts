@@ -1,0 +1,50 @@
+/**
+ * Builds the commands that the CLI suggests as next steps. It adds flags such as `--profile` and `--data`, so
+ * that a suggested command reaches the same server with the same credentials as the current one.
+ */
+import { resolve } from 'node:path';
+import { quoteForShell } from '../terminal/output.ts';
+import type { ProfileOptions } from './api-profile.ts';
+
+export type Target = Partial<ProfileOptions>;
+
+/** Returns the flags that select the target's server and credentials, without those that have defaults. */
+export function serverFlags({ data, profile, endpointUrl, region }: Target): readonly string[] {
+  const flags = {
+    '--data': data === resolve(process.env.LOCKHOLM_DATA || 'data') ? undefined : data,
+    '--profile': profile,
+    '--endpoint-url': endpointUrl,
+    '--region': region,
+  };
+  return Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
+}
+
+/** Builds a `lockholm` command that calls the public APIs. */
+export const commandLine = (target: Target, ...words: readonly string[]): string =>
+  ['lockholm', ...words, ...serverFlags(target)].map(quoteForShell).join(' ');
+
+const API_COMMAND =
+  /^lockholm (?:key(?:-store)? \w+|policy remove-statement|custody (?:ask|report)|account (?:secure|recipient)|xks \w+|machine remove)/;
+/**
+ * Commands that use a profile from a join file. That profile has the server's address, so they need no flags.
+ */
+const WITH_JOINED_PROFILE = /^lockholm (?:login|account secure) .*--profile /;
+const AWS_COMMAND = /^aws \w+ [\w-]+/;
+const OPERATOR_COMMAND = /^lockholm (?:admin reload|status$|(?:admin |account (?=access-key))?[\w-]+ [\w-]+)/;
+
+/**
+ * Adds the target's flags to a command that is already quoted, before any `--`. Other text is returned
+ * unchanged.
+ */
+export function withTarget(line: string, target: Target): string {
+  const { data, ...remote } = target;
+  const insert = (name: RegExp, flags: Target) =>
+    line.replace(name, (words) => [words, ...serverFlags(flags).map(quoteForShell)].join(' '));
+  if (WITH_JOINED_PROFILE.test(line)) return line;
+  if (API_COMMAND.test(line)) return insert(API_COMMAND, target);
+  if (!OPERATOR_COMMAND.test(line)) return insert(AWS_COMMAND, remote);
+  // These commands log in to the HSMs as the tenant's users, which the operator cannot do.
+  if (line.startsWith('lockholm hsm ')) return data === undefined ? line : insert(/.+/, { data });
+  if (remote.profile || remote.endpointUrl) return `Ask the operator to run: ${line}`;
+  return data === undefined ? line : insert(OPERATOR_COMMAND, { data });
+}

@@ -1,0 +1,52 @@
+/**
+ * Sends the API calls of the `lockholm custody` commands. They go over the operator's socket or, given a
+ * profile or an endpoint, to the public API as a tenant.
+ */
+
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import * as model from '../../base/aws/shapes/lockholm.ts';
+import type { SharedApi } from '../../server/custody/api.ts';
+import type { ExactInput } from '../../server/platform/service/operator/api.ts';
+import type { CustodyInput, CustodyOutput } from '../../server/services/lockholm/index.ts';
+import { addServerOptions } from '../program/program.ts';
+import { Failure } from '../terminal/failure.ts';
+import { type OptionsOf, optionGroup } from '../terminal/options.ts';
+import { ApiClient } from './api-client.ts';
+import { addProfileOptions, hasServerVariable, type ProfileOptions } from './api-profile.ts';
+import { callOperator } from './operator-client.ts';
+
+export const addCustodyOptions = optionGroup((command) =>
+  addServerOptions(
+    addProfileOptions(command.option('--stopped', 'answer as if the server and its HSMs were stopped')),
+  ),
+);
+
+export type CustodyOptions = ProfileOptions & Pick<OptionsOf<typeof addCustodyOptions>, 'json' | 'stopped'>;
+
+/** Calls a custody operation as the operator or as a tenant. Rejects with a Failure. */
+export async function callCustody<N extends keyof SharedApi, const Given extends object>(
+  options: CustodyOptions,
+  name: N,
+  given: CustodyInput<N> & ExactInput<N, Given>,
+): Promise<CustodyOutput<N>> {
+  const asked: CustodyInput<N> = given;
+  const input = { ...asked, ...(options.stopped && { Stopped: true }) };
+  if (isTenant(options)) return (await ApiClient.open(options)).call(model, name, input);
+  if (isMissingDefault(options.data))
+    throw new Failure(
+      `There is no data folder ${options.data}. As the operator, name it with --data. As a tenant, use --profile.`,
+    );
+  return callOperator<N, unknown>(options.data, name, input);
+}
+
+/**
+ * Whether a command acts as a tenant and not as the operator. AWS environment variables count only if there
+ * is no data folder, because operators set them too.
+ */
+export function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolean {
+  if (profile !== undefined || endpointUrl !== undefined) return true;
+  return hasServerVariable(process.env) && isMissingDefault(data);
+}
+
+const isMissingDefault = (data: string): boolean => data === resolve('data') && !existsSync(data);

@@ -1,0 +1,67 @@
+/**
+ * Resolves the account names and validates the order ids in command-line arguments. The server validates ids
+ * too, but its error messages only show a regular expression.
+ */
+
+import { type Command, InvalidArgumentError } from 'commander';
+import { parseAccountId } from '../../base/ids.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import type { Target } from './command-line.ts';
+import type * as operatorClient from './operator-client.ts';
+
+export const ACCOUNT_HELP = 'the account’s name or 12-digit ID';
+
+/**
+ * Loads the operator client. main.ts supplies this, so that a command without an account does not load it.
+ */
+type LoadClient = () => Promise<typeof operatorClient>;
+
+/**
+ * Replaces the name in each argument or option called `account` by the account's id, before the command runs.
+ */
+export function resolveAccountNames(program: Command, loadClient: LoadClient): void {
+  program.hook('preAction', async (_, command) => {
+    const { account, ...target } = command.opts() as Target & { readonly account?: string };
+    if (typeof account === 'string') {
+      // Keep the option's source, because `givenFlags` only returns options whose source is the command line.
+      const source = command.getOptionValueSource('account');
+      command.setOptionValueWithSource('account', await findAccountId(account, target, loadClient), source);
+    }
+    const index = command.registeredArguments.findIndex((each) => each.name() === 'account');
+    const given: unknown = command.processedArgs[index];
+    if (typeof given === 'string')
+      command.processedArgs[index] = await findAccountId(given, target, loadClient);
+  });
+}
+
+/**
+ * Returns the id of the account with this name or id. An id takes precedence over another account's name.
+ * Rejects with a Failure unless exactly one account matches.
+ */
+async function findAccountId(
+  given: string,
+  { data, profile, endpointUrl }: Target,
+  loadClient: LoadClient,
+): Promise<string> {
+  if (parseAccountId(given) !== undefined) return given;
+  const { askServer } = await loadClient();
+  const listed = data && !profile && !endpointUrl ? await askServer(data, 'ListAccounts', {}) : undefined;
+  if (listed === undefined)
+    throw new Failure(
+      `Give the twelve digits of ${given}. Only the operator of a running server can use names.`,
+      EXIT_USAGE,
+    );
+  const [id, ...others] = listed.Accounts.filter(({ Name }) => Name === given).map((each) => each.AccountId);
+  if (id === undefined)
+    throw new Failure(`There is no account ${given}. To list them: lockholm account list`, EXIT_USAGE);
+  if (others.length === 0) return id;
+  throw new Failure(
+    `Several accounts are named ${given}. Give one of ${[id, ...others].join(', ')}.`,
+    EXIT_USAGE,
+  );
+}
+
+export function parseOrderArgument(given: string): string {
+  if (/^[0-9a-f]{12}$/.test(given)) return given;
+  throw new InvalidArgumentError('It takes an id of twelve characters. To list them: lockholm orders list');
+}

@@ -1,0 +1,22 @@
+/** Calls the operator socket of a key host, HSM host or volume host. */
+import type { CutOff, KeyHostState } from '../../server/key-host/operator.ts';
+import type { UseQuestion, UseReport } from '../../server/key-host/use-report.ts';
+import type { MachineState } from '../../server/supervisor/machine-socket.ts';
+import { callUnchecked } from './operator-client.ts';
+
+interface Answers {
+  readonly DescribeKeyHost: KeyHostState;
+  readonly CutOff: CutOff;
+  readonly DescribeUses: UseReport;
+}
+
+/** Calls the key host that runs on the folder `data`. Rejects like `callOperator`. */
+export const callKeyHost = <Name extends keyof Answers>(
+  data: string,
+  name: Name,
+  input: UseQuestion = {},
+): Promise<Answers[Name]> => callUnchecked(data, name, input);
+
+/** Describes the machine of any kind that runs on the folder `data`. Rejects like `callOperator`. */
+export const describeMachine = (data: string): Promise<MachineState> =>
+  callUnchecked<MachineState>(data, 'DescribeMachine', {});

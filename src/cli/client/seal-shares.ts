@@ -1,0 +1,28 @@
+/** Decrypts the shares of a seal's quorum with a share holder's age key. */
+import { decryptWithIdentities } from '../../base/crypto/age.ts';
+import { type SealState } from '../../keys/seal/state.ts';
+import { Failure } from '../terminal/failure.ts';
+
+export const WITH_AGE = 'lockholm seal share NAME | age --decrypt -i KEY-FILE | lockholm seal unseal';
+
+/**
+ * Returns the shares that the keys in the file `path` can decrypt. Rejects with a Failure if there is none.
+ */
+export async function decryptShares(
+  path: string,
+  identities: string,
+  { Slots }: SealState,
+): Promise<readonly string[]> {
+  if (!/^AGE-SECRET-KEY-/m.test(identities))
+    throw new Failure(
+      `${path} has no unencrypted private key from age-keygen. If it has a passphrase or needs a plugin, run: ${WITH_AGE}`,
+    );
+  const all = Slots.flatMap(({ Custodians = [] }) => Custodians);
+  const shares = await Promise.all(all.map(({ Share }) => decryptWithIdentities(identities, Share)));
+  const own = shares.filter((share) => share !== undefined);
+  if (own.length === 0)
+    throw new Failure(
+      `${path} is not the key of a share holder of this seal. To see them: lockholm seal show`,
+    );
+  return own;
+}

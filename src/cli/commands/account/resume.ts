@@ -1,0 +1,74 @@
+/**
+ * `lockholm account resume`: resumes an account that a restore has suspended. It first shows which changes
+ * the restore has undone, and asks for confirmation.
+ */
+import { open } from 'node:fs/promises';
+import type { Command } from 'commander';
+import { laterCallsPath } from '../../../base/files/data-files.ts';
+import { ignoreMissing } from '../../../base/files/missing-files.ts';
+import { printable } from '../../../base/text/printable.ts';
+import type { ResumeFacts } from '../../../server/backup/operations/resume-account.ts';
+import { describeLaterCalls } from '../../../server/backup/restore/later-calls.ts';
+import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
+import { commandLine } from '../../client/command-line.ts';
+import { ACCOUNT_HELP } from '../../client/id-arguments.ts';
+import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
+import { addServerOptions } from '../../program/program.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { print, printJson, printNotice } from '../../terminal/output.ts';
+import { ask } from '../../terminal/prompt.ts';
+import { describeSecuring, findStepsTarget } from './recovery-steps.ts';
+
+export function registerResume(account: Command): void {
+  const command = account
+    .command('resume')
+    .argument('<account>', ACCOUNT_HELP)
+    .description('Resume an account that was suspended by a restore')
+    .option('--yes', 'do not ask for confirmation');
+  addServerOptions(withRequestOptions(command)).action(async (AccountId, { data, json, yes, ...options }) => {
+    const facts = await previewResume(data, AccountId);
+    const show = json || options.request ? printNotice : print;
+    show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
+    for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
+    if (facts.Overdue.length > 0) show('These are overdue, and run at once:');
+    for (const line of facts.Overdue) show(`  ${line}`);
+    if (await writeRequest(data, 'ResumeAccount', { AccountId }, options)) return;
+    if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
+      throw new Failure('The account stays suspended.');
+    await callOperator(data, 'ResumeAccount', { AccountId });
+    if (json) return printJson(facts);
+    print(`Account ${AccountId} is resumed.`);
+    const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
+    if (status?.Theft !== undefined)
+      print(
+        `For what remains to be done after the compromise:\n  ${commandLine({ data }, 'custody', 'report')}`,
+      );
+  });
+}
+
+/** Returns what resuming would do. If the server refuses an unsecured account, the error has the steps. */
+async function previewResume(data: string, AccountId: string): Promise<ResumeFacts> {
+  try {
+    return await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });
+  } catch (error) {
+    if (!(error instanceof OperatorFailure && error.code === 'AccountNotSecuredException')) throw error;
+    const steps = describeSecuring([{ id: AccountId, isSuspended: true }], await findStepsTarget(data));
+    throw new Failure([error.message, ...steps].join('\n'));
+  }
+}
+
+/** Yields the lines that describe the calls made after the restored time, which the restore has undone. */
+async function* laterCalls(
+  data: string,
+  id: string,
+  { SuspendedEarlier }: ResumeFacts,
+): AsyncGenerator<string> {
+  await using file = await open(laterCallsPath(data)).catch(ignoreMissing);
+  if (file === undefined || SuspendedEarlier) {
+    yield 'Its later calls are UNKNOWN. Any access that was revoked between then and the restore works again.';
+    return;
+  }
+  yield 'These later calls of the account and of the operator are undone, including any revocations:';
+  for await (const line of describeLaterCalls(file.readLines(), id)) yield `  ${line}`;
+  yield `The full list is in ${laterCallsPath(data)}.`;
+}

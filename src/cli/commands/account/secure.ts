@@ -1,0 +1,257 @@
+/**
+ * `lockholm account secure`: secures an account after the server's seal and data were stolen. It replaces the
+ * access keys, rotates the KMS keys, and lists the permissions that the attacker may have added. An
+ * interrupted run can be repeated.
+ */
+
+import { realpath } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Command } from 'commander';
+import { awsFiles, settingsOf } from '../../../base/aws/profiles/files.ts';
+import { hasProfileVariable, profileNameOf } from '../../../base/aws/profiles/resolve.ts';
+import * as kms from '../../../base/aws/shapes/kms.ts';
+import * as model from '../../../base/aws/shapes/lockholm.ts';
+import { decryptWithIdentities } from '../../../base/crypto/age.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { isWithin } from '../../../base/files/disks.ts';
+import { readFileIfExists } from '../../../base/files/durable-file.ts';
+import { printable, shellCommand as sh, unpadded } from '../../../base/text/printable.ts';
+import { MOVE_CREDENTIALS } from '../../../server/custody/words/seal-steps.ts';
+import type { ProfileKey } from '../../../server/operator/accounts/aws-files.ts';
+import { ApiClient } from '../../client/api-client.ts';
+import { findProfiles, loadProfile, type Profile } from '../../client/api-profile.ts';
+import { commandLine, withTarget } from '../../client/command-line.ts';
+import { isTenant } from '../../client/custody-connection.ts';
+import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
+import { personalKeyPath } from '../../client/personal-key.ts';
+import { filesWithKey, replaceKey } from '../../client/profile-file.ts';
+import { addTaskOptions, ignoreError } from '../../client/task.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { Failure } from '../../terminal/failure.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { print, printJson, printNotice } from '../../terminal/output.ts';
+import { recordChange } from '../../terminal/partial-changes.ts';
+import { parsePath } from '../../terminal/path-argument.ts';
+import { findStepsTarget, resumeCommand } from './recovery-steps.ts';
+
+/** The exit code if the owner must still review permissions, or if a KMS key could not be rotated. */
+const EXIT_UNFINISHED = 3;
+
+const defineCommand = (account: Command) =>
+  addTaskOptions(
+    account
+      .command('secure')
+      .summary('Secure your account after the server’s seal and data were stolen')
+      .description(
+        'Secure your account after the server’s seal and data were stolen. This replaces your access keys and rotates your KMS keys.',
+      )
+      .option(
+        '--identity <file>',
+        'your age private key (default: the key created by login --new-key)',
+        parsePath,
+      )
+      .option('--keep-rights <code>', 'confirm that you granted the permissions that the previous run listed')
+      .option('--yes', 'do not ask for confirmation'),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
+
+const EFFECTS = [
+  'This deactivates every access key of the account that the attacker may have, and ends its sessions.',
+  'Profiles on this machine get new keys. Other applications stop until you give them new ones.',
+  'Until it is finished, only the new keys can change anything in the account.',
+];
+
+export function registerSecure(account: Command): void {
+  defineCommand(account).action(async (options) => {
+    await confirm(EFFECTS, 'Secure the account?', options.yes);
+    const { profile, result: first } = await endStolenAccess(options);
+    recordChange(
+      'The access keys that were stolen',
+      'are deactivated, but the account is not secured yet. Run the command again to continue.',
+    );
+    const api = new ApiClient(profile, options);
+    const withoutKey = await renewProfiles(api, profile, first.Deactivated, options);
+    const failures = await rotateKeys(profile, first.KeysToRotate);
+    const KeepRights = first.Rights.length === 0 ? first.RightsDigest : options.keepRights;
+    const last = await api.call(model, 'SecureAccount', { KeepRights });
+    const Deactivated = [...first.Deactivated, ...last.Deactivated];
+    if (!last.IsSecured || failures.length > 0) process.exitCode = EXIT_UNFINISHED;
+    if (options.json) return printJson({ ...last, Deactivated });
+    const rotated = first.KeysToRotate.length - failures.length;
+    const lines = [
+      `Access keys deactivated: ${Deactivated.length}. KMS keys rotated: ${rotated}.`,
+      ...[...withoutKey].flatMap(([user, accessKeyId]) => newKeyLines(user, accessKeyId, options)),
+      ...failures,
+      ...(last.IsSecured
+        ? [
+            `The account is secured. For the data that remains to be moved: ${commandLine(options, 'custody', 'report')}`,
+            ...(await resumeLines(api, options)),
+          ]
+        : reviewLines(last, options)),
+    ];
+    print(lines.map(printable).join('\n'));
+  });
+}
+
+/**
+ * Returns the step that resumes a suspended account. Only the operator can do that, so the result is empty
+ * without access to the operator socket.
+ */
+async function resumeLines(api: ApiClient, { data }: Options): Promise<readonly string[]> {
+  const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
+  const suspended = status?.Backup.SuspendedAccounts ?? [];
+  if (suspended.length === 0) return [];
+  const { Account } = await api.call(model, 'GetCheckpoint', {});
+  if (!suspended.includes(Account)) return [];
+  return [
+    'It is still suspended. Repeat the revocations that the restore has undone, and then resume it:',
+    `  ${resumeCommand(Account, await findStepsTarget(data))}`,
+  ];
+}
+
+/**
+ * Returns the commands that replace a user's access key. The old key is deleted first, because inactive keys
+ * count towards a user's limit of two.
+ */
+const newKeyLines = (user: string, accessKeyId: string, options: Options) => [
+  `User ${user} needs a new access key:`,
+  ...[
+    sh`aws iam delete-access-key --user-name ${user} --access-key-id ${accessKeyId}`,
+    sh`aws iam create-access-key --user-name ${user}`,
+  ].map((step) => `  ${withTarget(step, options)}`),
+];
+
+const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, options: Options) => [
+  'The account is not secured yet. The attacker may have added these. Remove each one that you did not add:',
+  ...Rights.flatMap(({ Name, Why, Steps }) => [
+    `  - ${unpadded(`${Name}: ${Why}`)}`,
+    ...Steps.map((step) => `      ${withTarget(step, options)}`),
+  ]),
+  `Then repeat this command. If all of them are yours: ${commandLine(options, 'account', 'secure', '--keep-rights', RightsDigest, ...(options.yes ? ['--yes'] : []))}`,
+];
+
+/**
+ * Returns the credentials files that have an access key. Files in the data folder are excluded, because the
+ * attacker may steal that folder again.
+ */
+async function findFiles({ data }: Options, accessKeyId: string) {
+  const all = await filesWithKey([awsFiles(process.env)[1], join(data, 'credentials')], accessKeyId);
+  const folder = await realpath(data).catch(() => undefined);
+  const files = all.filter((file) => folder === undefined || !isWithin(file, folder));
+  return { files, isInDataFolder: files.length < all.length };
+}
+
+/**
+ * Loads the profile NAME-root if it exists, and otherwise the named profile. `login` saves the root access
+ * key under that name, while printed commands name the profile for daily work.
+ */
+async function loadRootProfile(options: Options): Promise<Profile> {
+  const { env } = process;
+  const root = { ...options, profile: `${profileNameOf(options.profile, env)}-root` };
+  const isNamed = options.profile !== undefined || hasProfileVariable(env);
+  const hasRoot = isNamed && settingsOf(await findProfiles(root, env), root.profile)?.aws_access_key_id;
+  return loadProfile(hasRoot ? root : options);
+}
+
+/**
+ * Deactivates the stolen access keys, after replacing the caller's own key if necessary. The new key is saved
+ * first, so that a crash cannot lock the owner out.
+ */
+async function endStolenAccess(options: Options) {
+  const old = await loadRootProfile(options);
+  const api = new ApiClient(old, options);
+  const result = await api.call(model, 'SecureAccount', {}).catch(ignoreError('StolenCredentialException'));
+  if (result !== undefined) return { profile: old, result };
+  const { files, isInDataFolder } = await findFiles(options, api.accessKeyId);
+  if (isInDataFolder)
+    throw new Failure(
+      `The access key is in the data folder, ${options.data}, where the attacker could find the new one too. First:\n  ${MOVE_CREDENTIALS.join('\n  ')}`,
+    );
+  if (files.length === 0)
+    throw new Failure(
+      'The access key is in no credentials file, where a new one could replace it. Use --profile.',
+    );
+  const credentials = (await askOperator(api, options)) ?? (await fetchRecoveryKey(api, options));
+  recordChange(`The root access key ${credentials.accessKeyId}`, 'was created.');
+  await replaceKey(files, api.accessKeyId, credentials);
+  printNotice(`The new root access key ${credentials.accessKeyId} is in ${files.join(' and ')}.`);
+  const profile = { ...old, credentials };
+  return { profile, result: await new ApiClient(profile, options).call(model, 'SecureAccount', {}) };
+}
+
+/**
+ * Creates a root access key through the operator socket, which the attacker cannot reach. Returns undefined
+ * for a tenant, or if the call needs the custodians' approval.
+ */
+async function askOperator(api: ApiClient, options: Options): Promise<ProfileKey | undefined> {
+  if (isTenant(options)) return undefined;
+  const { Account: AccountId } = await api.call(model, 'GetCheckpoint', {});
+  const created = await callOperator(options.data, 'CreateAccessKey', { AccountId }).catch(
+    (error: unknown) => {
+      if (!(error instanceof OperatorFailure && error.code === 'ApprovalRequiredException')) throw error;
+    },
+  );
+  const key = created?.AccessKey;
+  return key && { accessKeyId: key.AccessKeyId, secretAccessKey: key.SecretAccessKey };
+}
+
+async function fetchRecoveryKey(api: ApiClient, options: Options): Promise<ProfileKey> {
+  const { identity = personalKeyPath() } = options;
+  const { AccessKeyId, EncryptedSecret } = await api.call(model, 'CreateRecoveryKey', {});
+  const secret = await decryptWithIdentities((await readFileIfExists(identity)) ?? '', EncryptedSecret);
+  if (secret === undefined)
+    throw new Failure(
+      `${identity} has no key for the account’s recipient. Name your age key with --identity.`,
+    );
+  return { accessKeyId: AccessKeyId, secretAccessKey: secret };
+}
+
+/**
+ * Gives new keys to the profiles on this machine. Returns the users that have none there, each with the id of
+ * a key that was deactivated.
+ */
+async function renewProfiles(
+  api: ApiClient,
+  { credentials }: Profile,
+  deactivated: readonly model.DeactivatedKey[],
+  options: Options,
+): Promise<ReadonlyMap<string, string>> {
+  const others = new Map<string, string>();
+  for (const { AccessKeyId, UserName } of deactivated) {
+    const { files } = await findFiles(options, AccessKeyId);
+    if (UserName === undefined) await replaceKey(files, AccessKeyId, credentials);
+    else if (files.length === 0) others.set(UserName, AccessKeyId);
+    else await replaceKey(files, AccessKeyId, await renewUserKey(api, UserName, AccessKeyId));
+  }
+  return others;
+}
+
+/**
+ * Replaces a user's access key. The old key is deleted first, because a user can have only two, and the
+ * attacker may have added the second.
+ */
+async function renewUserKey(api: ApiClient, UserName: string, AccessKeyId: string): Promise<ProfileKey> {
+  await api.iam('DeleteAccessKey', { UserName, AccessKeyId });
+  recordChange(`The access key ${AccessKeyId} of ${UserName}`, 'was deleted.');
+  const key = (await api.iam('CreateAccessKey', { UserName }))?.one('AccessKey');
+  return {
+    accessKeyId: key?.one('AccessKeyId')?.text ?? '',
+    secretAccessKey: key?.one('SecretAccessKey')?.text ?? '',
+  };
+}
+
+/**
+ * Rotates the KMS keys, and returns a message for each failure. A rotation can fail if the attacker has
+ * changed the key policy.
+ */
+async function rotateKeys(profile: Profile, arns: readonly string[]): Promise<readonly string[]> {
+  const failures: string[] = [];
+  for (const KeyId of arns) {
+    const api = new ApiClient({ ...profile, region: KeyId.split(':')[3] ?? profile.region });
+    await api
+      .call(kms, 'RotateKeyOnDemand', { KeyId })
+      .catch((error: unknown) => failures.push(`${KeyId} was not rotated: ${messageOf(error)}`));
+  }
+  return failures;
+}

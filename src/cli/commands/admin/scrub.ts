@@ -1,0 +1,155 @@
+/**
+ * `lockholm admin scrub`: starts the server's check of all stored data for damage, waits for it, and shows
+ * what was found and repaired. See docs/operations/scrub-and-repair.md.
+ */
+
+import { setTimeout as wait } from 'node:timers/promises';
+import type { Command } from 'commander';
+import type { ScrubDescription } from '../../../server/scrub/operations.ts';
+import { commandLine } from '../../client/command-line.ts';
+import { callOperator } from '../../client/operator-client.ts';
+import { addServerOptions } from '../../program/program.ts';
+import { Failure } from '../../terminal/failure.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { print, printFacts, printJson, printLines, printNotice } from '../../terminal/output.ts';
+import { progressLine, readableSize } from '../../terminal/progress.ts';
+
+const POLL_MS = { first: 25, longest: 1000 };
+
+const defineCommand = (admin: Command) =>
+  addServerOptions(
+    admin
+      .command('scrub')
+      .summary('Check stored data for damage, and repair it')
+      .description(
+        'Check stored data for damage, and repair it. The scrub covers the database, objects, the audit log and the backup.',
+      )
+      .option('--report', 'show what the server has found so far, without starting a scrub')
+      .option(
+        '--acknowledge',
+        'clear the alert for repaired rows that affect authorization, without starting a scrub',
+      )
+      .option('--background', 'return immediately, and scrub at the slower pace of the background job')
+      .option('--read-all', 'read all content in external buckets, ignoring the scrub-budget setting'),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
+type Check = ScrubDescription['Checks'][number];
+type Damage = ScrubDescription['Damage'][number];
+
+export function registerScrub(admin: Command): void {
+  defineCommand(admin).action(async (options) => {
+    if (options.acknowledge) return acknowledge(options);
+    const { data, json, report = false, background = false, readAll = false } = options;
+    if (!report) {
+      const input = { InBackground: background, IgnoreBudget: readAll };
+      const { WasRunning } = await callOperator(data, 'StartScrub', input);
+      if (WasRunning) printNotice('A scrub is already running.');
+    }
+    const found = await (report || background ? callOperator(data, 'DescribeScrub', {}) : waitForScrub(data));
+    if (json) printJson(found);
+    else if (background) print(`For the results: ${commandLine({ data }, 'admin', 'scrub', '--report')}`);
+    else show(found, report);
+    const problems = background ? [] : await findProblems(found, options);
+    if (problems.length > 0) throw new Failure(problems.join('\n'));
+    if (!json && !background) print(found.IsRunning ? 'No damage remains so far.' : 'No damage remains.');
+  });
+}
+
+async function acknowledge({ data, json }: Options): Promise<void> {
+  const result = await callOperator(data, 'AcknowledgeRepairs', {});
+  if (json) printJson(result);
+  else
+    print(
+      result.Acknowledged ? `Acknowledged: ${result.Acknowledged}.` : 'There is no repair to acknowledge.',
+    );
+}
+
+async function waitForScrub(data: string): Promise<ScrubDescription> {
+  const line = progressLine();
+  try {
+    for (let pause = POLL_MS.first; ; pause = Math.min(1.5 * pause, POLL_MS.longest)) {
+      await wait(pause);
+      const found = await callOperator(data, 'DescribeScrub', {});
+      if (!found.IsRunning) return found;
+      const running = found.Checks.filter(({ Ended }) => Ended === undefined);
+      line.show(
+        running.map((check) => `${check.Name}: ${amountOf(check)}`).join('; ') || 'waiting for the leader',
+      );
+    }
+  } finally {
+    line.end();
+  }
+}
+
+const amountOf = ({ Items, Bytes }: Check): string =>
+  Bytes > 0 ? `${Items} (${readableSize(Bytes)})` : `${Items}`;
+
+function stateOf({ Ended, Failure: failure, IsOverBudget }: Check, showsTime: boolean): string {
+  if (failure !== undefined) return `, then it failed: ${failure}`;
+  if (IsOverBudget) return '. The rest waits for the next month’s scrub-budget, or for --read-all';
+  if (Ended === undefined) return ' so far';
+  return showsTime ? `, at ${Ended}` : '';
+}
+
+function show(
+  { Checks, Damage: damage, Unlisted, Repairs, Requested = '' }: ScrubDescription,
+  isReport: boolean,
+): void {
+  const shown = Checks.filter(({ Items, Ended }) => Items > 0 || Ended === undefined);
+  if (shown.length === 0) print('The scrub has not checked any items yet.');
+  else
+    printFacts(shown.map((check) => [check.Name, `checked ${amountOf(check)}${stateOf(check, isReport)}`]));
+  const repairs = Repairs.filter(({ Time }) => isReport || Time >= Requested);
+  for (const [place, items] of Map.groupBy(repairs, ({ Place }) => Place))
+    printLines([
+      `Repaired in ${place}:`,
+      ...items.map(({ Name, Time }) => `  ${isReport ? `${Time}  ` : ''}${Name}`),
+    ]);
+  for (const [heading, items] of Map.groupBy(damage, ({ State, Place }) => `${HEADINGS[State]} in ${Place}:`))
+    printLines([heading, ...items.map(({ Name, Reason }) => `  ${Name}${Reason ? `: ${Reason}` : ''}`)]);
+  if (Unlisted > 0) print(`${Unlisted} more are not listed. The server log names all.`);
+}
+
+const HEADINGS = {
+  lost: 'DAMAGED, without a good copy,',
+  pending: 'DAMAGED, and not repaired yet,',
+  unreadable: 'COULD NOT BE READ',
+};
+
+/** Returns the problems that need the operator's attention, with the next steps. */
+async function findProblems(found: ScrubDescription, { data, report }: Options): Promise<readonly string[]> {
+  const recover = commandLine({ data }, 'recover');
+  const steps: Record<Damage['Kind'], string> = {
+    row: `To look for the damaged rows in the backup, or to discard them: ${recover}`,
+    content:
+      'Have the owners upload or delete the damaged objects, or copy them from an older restored backup.',
+    log: `To keep the damaged entries, restore the backup (docs/operations/backup-and-restore.md). To discard them: ${recover}`,
+    tiles: `Older checkpoints may no longer verify. To begin a new log: ${recover}`,
+    backup: 'The backup is whole again once those items are deleted or replaced on the server.',
+  };
+  const stepFor = ({ State, Kind }: Damage): string =>
+    State === 'lost' ? steps[Kind] : 'Fix the causes that are shown. The server retries automatically.';
+  const failed = found.Checks.filter((check) => check.Failure !== undefined);
+  const { Rows, Incomplete, Held, Corruption } = await callOperator(data, 'CheckRows', {});
+  if (Corruption !== undefined) return [`The database is corrupt: ${Corruption}`];
+  const isRefused = Incomplete || Rows.some(({ Kind }) => Kind !== 'damaged');
+  return [
+    ...failed.map(({ Name, Failure: failure }) => `The check of ${Name} ended early: ${failure}`),
+    // A scrub that has just ended has checked those items too.
+    ...(report && found.Waiting > 0
+      ? [`Items that calls could not read wait for their repair: ${found.Waiting}. Ask again in a minute.`]
+      : []),
+    ...(found.Damage.length > 0 && !found.HasBackup
+      ? ['Without a backup repository, nothing is repaired.']
+      : []),
+    ...new Set(found.Damage.map(stepFor)),
+    ...(found.Inconsistency ? [`Garbage collection has stopped, because ${found.Inconsistency}`] : []),
+    ...(isRefused
+      ? [`Rows of the database contradict the audit log, or may do so. To list them: ${recover}`]
+      : []),
+    ...(Held && !isRefused
+      ? ['No row is refused now, but some were. Restart the server, or every node.']
+      : []),
+  ];
+}

@@ -1,0 +1,102 @@
+/** `lockholm admin set`: validates changes to settings, and writes them to the configuration file. */
+
+import { dirname, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import type { Command } from 'commander';
+import { didYouMean } from '../../../base/text/did-you-mean.ts';
+import { machinesIn } from '../../../server/settings/machine-entries.ts';
+import { renamings } from '../../../server/settings/renamed.ts';
+import { loadSettings, type Settings, type WrittenRow } from '../../../server/settings/settings.ts';
+import { settingRows, writtenRows } from '../../../server/settings/table.ts';
+import { DeclarationsFile } from '../../installation/declarations-file.ts';
+import { filesBeside } from '../../installation/layout.ts';
+import { loadSettingsFile, setMachines } from '../../installation/machine-settings.ts';
+import { findHarm, readAsRestored } from '../../installation/outdated-copy.ts';
+import { asUsageError, DEFAULT_FILE, findSettingsFile } from '../../installation/settings-file.ts';
+import { requirePrivateFile } from '../../setup/proxy.ts';
+import { commandsForNewFolders } from '../../setup/service.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { print, printNotice } from '../../terminal/output.ts';
+
+/** Registers `admin set`. `lockholm doctor` suggests this command to fix a setting. */
+export function registerSet(admin: Command): void {
+  admin
+    .command('set')
+    .summary('Change settings in the configuration file')
+    .description(
+      'Change settings in the configuration file. The file is written only if the new configuration is valid.',
+    )
+    .argument(
+      '<name=value...>',
+      'the settings to change, such as log-level=debug; paths are relative to the configuration file',
+    )
+    .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+    .action(async (pairs, { config }) => {
+      const path = resolve(findSettingsFile(config) ?? DEFAULT_FILE);
+      const file = await DeclarationsFile.open(path);
+      const changes = pairs.map(parseChange);
+      const flags = Object.fromEntries(changes.map(({ name, value }) => [name, value]));
+      if (!file.isNew) flags.config = path;
+      const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(path) }));
+      const proxies = changes.filter(({ name }) => name === 'httpsProxy' || name === 'httpProxy');
+      if (!file.isNew)
+        requirePrivateFile(
+          path,
+          proxies.map(({ value }) => value),
+        );
+      const before = file.isNew ? undefined : readAsRestored(path, path);
+      for (const { key, value } of changes) file.set(key, value);
+      if (file.has('machines')) foldIntoMachines(file, settings, changes);
+      await file.write();
+      const isMove = changes.some(({ name }) =>
+        ['data', 'hsmFiles', 'seal', 'backup', 'onDemandBackups'].includes(name),
+      );
+      const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
+      // systemd sets up its sandbox when the service starts, so a reload cannot grant access to a new folder.
+      const canReload = commands.length === 0 && changes.every(({ reloads }) => reloads);
+      print(
+        `Changed ${path}. To apply it, ${canReload ? 'run lockholm admin reload' : 'restart the server'}.`,
+      );
+      if (commands.length > 0) print(`Before that, let the service write there:\n  ${commands.join('\n  ')}`);
+      const harm = before?.recoveryFolder ? findHarm(before, settings) : undefined;
+      if (harm !== undefined)
+        printNotice(`Connect the recovery folder and run lockholm doctor, because ${harm.text}.`);
+    });
+}
+
+/**
+ * Moves the older settings for single hosts into the `machines` list, because a file must not have both
+ * forms. Throws Failure if the list cannot represent a change.
+ */
+function foldIntoMachines(file: DeclarationsFile, settings: Settings, changes: readonly WrittenRow[]): void {
+  if (!changes.some(({ key, isFormer }) => isFormer || key === 'machines')) return;
+  const folded = file.isNew ? settings : loadSettingsFile(file.path, machinesIn(settings));
+  const lost = settingRows.find(
+    ({ name, isFormer }) =>
+      isFormer &&
+      changes.some((each) => each.name === name) &&
+      !isDeepStrictEqual(folded[name], settings[name]),
+  );
+  if (lost !== undefined)
+    throw new Failure(`${lost.key} belongs to no entry of machines. Set machines in its place.`, EXIT_USAGE);
+  setMachines(file, settings);
+}
+
+function parseChange(pair: string) {
+  const [given = '', ...value] = pair.split('=');
+  // Write a renamed setting under its current name, which would override the former name in the file.
+  const renaming = renamings.find(({ former }) => former.key === given);
+  const key = renaming?.current.key ?? given;
+  const rows = writtenRows.filter(({ takes }) => takes !== undefined);
+  const row = rows.find((each) => each.key === key);
+  const text = value.join('=');
+  if (row !== undefined && value.length > 0)
+    return { ...row, value: renaming === undefined ? text : String(renaming.convert(text)) };
+  const problem = row
+    ? `needs a value: ${key}=VALUE`
+    : `is not a setting${didYouMean(
+        key,
+        rows.map((each) => each.key),
+      )}`;
+  throw new Failure(`${key} ${problem}. To list the settings: lockholm serve --help-all`, EXIT_USAGE);
+}

@@ -1,0 +1,159 @@
+/**
+ * `lockholm admin wait`: waits until a server is ready, by polling its health check or its operator socket.
+ */
+
+import { existsSync } from 'node:fs';
+import { resolve as resolvePath } from 'node:path';
+import { type Command, Option } from 'commander';
+import { awsFiles, noProfiles } from '../../../base/aws/profiles/files.ts';
+import {
+  endpointInEnvironment,
+  hasProfileVariable,
+  resolveProfile,
+} from '../../../base/aws/profiles/resolve.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { ConnectionError } from '../../../base/net/connection-error.ts';
+import { createFetch } from '../../../base/net/fetch.ts';
+import { commandRoute } from '../../../base/net/outgoing.ts';
+import { retry } from '../../../base/scheduling/retry.ts';
+import { addressText } from '../../../keys/hsm/client/address.ts';
+import { findOperatorSocket } from '../../../server/operator/socket.ts';
+import {
+  addProfileOptions,
+  type CaFile,
+  findServer,
+  MAIN_SERVICE,
+  type ProfileOptions,
+  selectProfile,
+  untrustedAdvice,
+} from '../../client/api-profile.ts';
+import {
+  callOperator,
+  OperatorFailure,
+  reportsHold,
+  sealedHint,
+  unreadyReason,
+} from '../../client/operator-client.ts';
+import { addServerOptions, type Flags, givenFlags } from '../../program/program.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { printJson } from '../../terminal/output.ts';
+
+const POLL_MS = 50;
+
+interface ListenSettings {
+  readonly listen: { readonly host: string; readonly port: number };
+  readonly tls: string;
+  readonly tlsCert: string | null;
+}
+
+const defineCommand = (program: Command) =>
+  addProfileOptions(
+    addServerOptions(
+      program
+        .command('wait')
+        .description('Wait until the server is ready')
+        .addOption(new Option('--endpoint <url>').hideHelp())
+        .option('--timeout <seconds>', 'fail if the server is not ready within this time', '60'),
+    ),
+  );
+
+/** `--endpoint` is the former name of `--endpoint-url`. */
+type Options = ProfileOptions & Omit<OptionsOf<typeof defineCommand>, keyof ProfileOptions>;
+
+export function registerWait(program: Command, settingsFor: (flags: Flags) => ListenSettings): void {
+  const command = defineCommand(program);
+  // `data` gets a default before the action runs, so the action cannot see whether the flag was given.
+  let namesServer = false;
+  for (const flag of ['data', 'config'])
+    command.on(`option:${flag}`, () => {
+      namesServer = true;
+    });
+  command.action(async (options) => {
+    const { listen, tls, tlsCert } = settingsFor(givenFlags(command));
+    const configured = `${tls === 'off' && tlsCert === null ? 'http' : 'https'}://${addressText(listen)}`;
+    const Endpoint = await untilReady({ endpointUrl: options.endpoint, ...options }, configured, namesServer);
+    if (options.json) printJson({ Endpoint });
+  });
+}
+
+/**
+ * Polls until the server is ready, and returns its URL. The URL is looked up for each attempt, because a
+ * starting server may not have written it yet.
+ */
+async function untilReady(options: Options, configured: string, namesServer: boolean): Promise<string> {
+  const { env } = process;
+  const seconds = Number(options.timeout);
+  if (!(seconds > 0)) throw new Failure('--timeout takes a number of seconds.', EXIT_USAGE);
+  const given = options.endpointUrl || endpointInEnvironment(env, MAIN_SERVICE);
+  if (given && !URL.canParse(given)) throw new Failure(`${given} is not a URL.`, EXIT_USAGE);
+  // The user's default profile may be that of another service.
+  const hasProfile = Boolean(options.profile || hasProfileVariable(env) || env.AWS_CONFIG_FILE);
+  // Use the socket if a folder was named. A restored folder has no `config` file, and the configuration and
+  // the environment still point at the old server.
+  const usesSocket = namesServer && !options.endpointUrl && !options.profile;
+  const hasOwnConfig = resolvePath(env.AWS_CONFIG_FILE ?? '') === resolvePath(options.data, 'config');
+  const isForFolder = !given && (!hasProfile || hasOwnConfig);
+  let endpoint = usesSocket ? options.data : given || configured;
+  let trusted: CaFile | undefined;
+  const deadline = performance.now() + seconds * 1000;
+  const attempt = async () => {
+    // In recovery mode the server's port is closed, so only its socket reports that state.
+    if (usesSocket || (isForFolder && (await reportsHold(options.data))))
+      return await requireReady(options.data, deadline - performance.now());
+    const { url, ca, caFile } = await findServer(
+      options,
+      env,
+      hasProfile
+        ? await selectProfile(options, env)
+        : resolveProfile(noProfiles(awsFiles(env)), undefined, env),
+    );
+    // Without the folder's `config`, the CA and the name in the certificate are unknown.
+    if (!url && isForFolder && existsSync((await findOperatorSocket(options.data)) ?? ''))
+      return await requireReady(options.data, deadline - performance.now());
+    endpoint = url || configured;
+    trusted = caFile;
+    await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());
+    return endpoint;
+  };
+  // The deadline usually cuts the last attempt short, so report the error of the attempt before it.
+  let earlier: unknown;
+  const attemptWithReason = () =>
+    attempt().catch((error: unknown) => {
+      const isCutShort = error instanceof ConnectionError && error.code === 'ETIMEDOUT';
+      earlier = isCutShort ? (earlier ?? error) : error;
+      throw earlier;
+    });
+  try {
+    return await retry(attemptWithReason, {
+      // A single server leaves recovery mode only through the operator, so stop waiting. Nodes of a
+      // high-availability cluster may leave it once their backup repository is reachable.
+      isTransient: (error) =>
+        !(error instanceof OperatorFailure && error.hold?.isNode === false) &&
+        performance.now() + POLL_MS <= deadline,
+      pauseMs: POLL_MS,
+    });
+  } catch (error) {
+    if (error instanceof OperatorFailure && error.hold) throw error;
+    const hint = usesSocket ? '' : await sealedHint(options.data);
+    // Ask the health check for the reason, because a call that waits for the database only times out.
+    const reason =
+      (usesSocket && (await unreadyReason(options.data))) ||
+      untrustedAdvice(error, trusted) ||
+      messageOf(error);
+    throw new Failure(`The server at ${endpoint} is not ready after ${seconds} s: ${reason}${hint}`);
+  }
+}
+
+async function requireHealthy(url: URL, ca: string | undefined, timeoutMs: number): Promise<void> {
+  const response = await createFetch(commandRoute(ca), { timeoutMs: Math.max(1, timeoutMs) })(url.href);
+  if (response.status !== 200) throw new Error(await response.text());
+}
+
+/** Returns the URL of the server that runs on the folder. Rejects if there is none, or if it is not ready. */
+async function requireReady(data: string, timeoutMs: number): Promise<string> {
+  const { Endpoint, Problems } = await callOperator(data, 'GetStatus', {}, Math.max(1, Math.ceil(timeoutMs)));
+  const problem = Problems.find(({ Level }) => Level === 'unready');
+  if (problem !== undefined) throw new Failure(problem.Detail);
+  return Endpoint;
+}

@@ -1,0 +1,63 @@
+/** Selects audit log events by the caller that `--who` names. */
+
+import { asWord } from '../../../base/text/printable.ts';
+import { isPerson, parsePerson } from '../../../server/custody/subjects/person-name.ts';
+import { type EventSummary, personIn, summarize } from '../../../server/platform/audit/event-summary.ts';
+import { personId } from '../../../server/platform/auth/people.ts';
+import { isEventOfPerson, isSameName } from '../../../server/platform/auth/person-search.ts';
+import { type ParsedEvent, parseBody } from '../../../verify/log/entry.ts';
+import { callOperator } from '../../client/operator-client.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { printNotice } from '../../terminal/output.ts';
+import { readJournal } from './journal.ts';
+
+type EventCaller = Pick<EventSummary, 'PersonSubject'>;
+
+/** Whether `who` is the name of a single sign-on user, and not an account, an IAM user or a role. */
+export const isPersonName = (who: string): boolean => parsePerson(who) === undefined;
+
+/**
+ * Returns a predicate for the events of `who` in the audit log of the data folder. Callers choose their
+ * session names, so a single sign-on user is matched only by the identity field that the server sets.
+ */
+export async function callerMatcher(data: string, who: string): Promise<(event: ParsedEvent) => boolean> {
+  const principal = parsePerson(who);
+  if (principal !== undefined) return (event) => isPerson(principal, summarize(event).Principal);
+  const search = { name: who, ids: await findPeople(data, who) };
+  return ({ body }) => isEventOfPerson(body, search);
+}
+
+/**
+ * Returns the ids of the single sign-on users who have or had a name. If the server is stopped or sealed,
+ * reads the whole audit log instead, because a rename can be of any age.
+ */
+async function findPeople(data: string, name: string): Promise<ReadonlySet<string>> {
+  try {
+    return new Set((await callOperator(data, 'FindPeople', { Name: name })).Ids);
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+  }
+  const ids = new Set<string>();
+  for await (const entry of readJournal(data)) {
+    const person = personIn(parseBody(entry));
+    if (person !== undefined && isSameName(person.name, name)) ids.add(personId(person));
+  }
+  return ids;
+}
+
+/**
+ * Returns a function to call with each event that matched `who`. It warns if the events belong to different
+ * people.
+ */
+export function watchSubjects(who: string | undefined): (event: EventCaller) => void {
+  if (who === undefined || !isPersonName(who)) return () => {};
+  const subjects = new Set<string>();
+  return ({ PersonSubject }) => {
+    if (PersonSubject === undefined || subjects.has(PersonSubject)) return;
+    if (subjects.add(PersonSubject).size > 1)
+      printNotice(
+        `Several people have had this name, with the subjects ${[...subjects].map(asWord).join(', ')}. ` +
+          'With --json, each call shows its subject.',
+      );
+  };
+}

@@ -1,0 +1,40 @@
+/**
+ * `lockholm audit verify --confined`: reruns the verification in a child process inside the kernel's sandbox.
+ *
+ * The sandboxed API process writes the database and the audit log. The weekly verification parses them
+ * unattended, as the user that owns the seal. Without its own sandbox, a flaw in SQLite would let a
+ * compromised API process escape. See docs/internals/distrusting-the-front.md.
+ */
+import { once } from 'node:events';
+import { dirname } from 'node:path';
+import { type Need, spawnConfined } from '../../../base/processes/confinement.ts';
+import { programFile } from '../../../base/program-file.ts';
+import { prepareSocketFolder } from '../../../server/operator/socket.ts';
+import { loadSettings } from '../../../server/settings/settings.ts';
+import { frontPlan, isSandboxed, volumeHostPlan } from '../../../server/supervisor/front-sandbox.ts';
+import { asUsageError, findSettingsFile } from '../../installation/settings-file.ts';
+import { createPrivateFolder } from '../../installation/user-state.ts';
+import type { ServerOptions } from '../../program/program.ts';
+import { EXIT_FAILURE } from '../../terminal/failure.ts';
+
+/**
+ * Runs the verification, and resolves to its exit code. It can reach only the data folder and the folder of
+ * `state`.
+ */
+export async function verifyConfined({ data, config }: ServerOptions, state: string): Promise<number> {
+  const flags = { data, config: findSettingsFile(config) };
+  const settings = asUsageError(() => loadSettings({ flags, env: process.env, cwd: process.cwd() }));
+  await createPrivateFolder(dirname(state));
+  const more: readonly Need[] = [prepareSocketFolder(data), dirname(state)].map((path) => ({
+    setting: 'data',
+    path,
+    access: 'write',
+  }));
+  const plan = isSandboxed(settings) ? volumeHostPlan(frontPlan(settings, flags.config, more)) : undefined;
+  const given = process.argv.slice(2).filter((word) => word !== '--confined');
+  // The sandbox may hide the configuration file, and the command needs only the data folder from it.
+  const argv = [programFile('main'), ...given, '--config', '/dev/null', '--data', data, '--state', state];
+  const child = spawnConfined(plan, { flags: process.execArgv, argv, env: process.env, stdout: 'inherit' });
+  const [code] = await once(child, 'exit');
+  return code ?? EXIT_FAILURE;
+}

@@ -1,0 +1,138 @@
+/** Builds the filter that selects audit log events from options such as `--key`, `--who` and `--since`. */
+
+import { DAY_MS, parseIsoDate } from '../../../base/clock.ts';
+import { accountInArn, parseKeyId } from '../../../base/ids.ts';
+import { didYouMean } from '../../../base/text/did-you-mean.ts';
+import { isOwnerCopy, type JournalEntry } from '../../../server/platform/audit/contract.ts';
+import { type Body, type Envelope, parseBody, parseEnvelope, parseEvent } from '../../../verify/log/entry.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { callerMatcher } from './callers.ts';
+import { readJournal } from './journal.ts';
+import { type NamedKeys, namedKeys } from './named-keys.ts';
+
+export interface FilterOptions {
+  readonly account?: string;
+  /** A key, alias, bucket or object. */
+  readonly key?: string;
+  readonly event?: string;
+  readonly operatorCredential?: string;
+  /** A person's name, an account's id, a user or a role. */
+  readonly who?: string;
+  readonly since?: string;
+  readonly until?: string;
+  /** A day in UTC, instead of `since` and `until`. */
+  readonly day?: string;
+}
+
+export interface Filter {
+  readonly since: number | undefined;
+  readonly matches: (entry: JournalEntry) => boolean;
+  /**
+   * Call this if nothing matched. Rejects with a Failure if the key, account or event name is not in the log
+   * at all.
+   */
+  readonly requireKnown: () => Promise<void>;
+}
+
+const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: DAY_MS };
+const AGO = /^([0-9]{1,9})([smhd])$/;
+
+/** Builds a filter from the options. Rejects with a Failure for an invalid option or an unknown alias. */
+export async function makeFilter(data: string, options: FilterOptions, now: number): Promise<Filter> {
+  const { account, key, event, operatorCredential, who } = options;
+  const { since, until } = timesOf(options, now);
+  const keys = key === undefined ? undefined : await namedKeys(data, key);
+  const isOfCaller = who === undefined ? undefined : await callerMatcher(data, who);
+  const matches = (entry: JournalEntry): boolean => {
+    const envelope = parseEnvelope(entry);
+    // A cross-account call has two events. Unless an account is selected, show only the caller's.
+    if (account === undefined && isOwnerCopy(envelope)) return false;
+    // Check the key first, because the matcher tracks alias changes, even in entries that are not shown.
+    if (keys !== undefined && !keys.matches(entry, arnsOf(envelope, bodyOf(envelope, entry)))) return false;
+    const time = Date.parse(envelope.time);
+    if (since !== undefined && time < since) return false;
+    if (until !== undefined && time > until) return false;
+    if (
+      operatorCredential !== undefined &&
+      parseBody(entry)?.userIdentity.operatorCredential !== operatorCredential
+    )
+      return false;
+    if (isOfCaller !== undefined && !isOfCaller(parseEvent(entry))) return false;
+    if (account === undefined && event === undefined) return true;
+    const body = bodyOf(envelope, entry);
+    if (event !== undefined && (body?.eventName ?? envelope.name) !== event) return false;
+    return account === undefined || accountsOf(envelope, body).includes(account);
+  };
+  return { since, matches, requireKnown: () => requireKnown(data, options, keys) };
+}
+
+const bodyOf = (envelope: Envelope, entry: JournalEntry): Body | undefined =>
+  envelope.inBody === undefined ? undefined : parseBody(entry);
+const arnsOf = (envelope: Envelope, body: Body | undefined): readonly string[] => [
+  ...(body?.resources ?? envelope.resources),
+  ...envelope.uses.map((use) => use.key),
+];
+/** The accounts of the caller and of the resources, whose owners may have events of their own. */
+const accountsOf = (envelope: Envelope, body: Body | undefined): readonly string[] => [
+  envelope.account,
+  ...(envelope.shared === undefined ? arnsOf(envelope, body).map(accountInArn) : []),
+];
+
+async function requireKnown(
+  data: string,
+  { account, key, event }: FilterOptions,
+  keys: NamedKeys | undefined,
+): Promise<void> {
+  const accounts = new Set<string>();
+  const events = new Set<string>();
+  let hasKey = false;
+  for await (const entry of readJournal(data)) {
+    const envelope = parseEnvelope(entry);
+    const body = bodyOf(envelope, entry);
+    events.add(body?.eventName ?? envelope.name);
+    for (const each of accountsOf(envelope, body)) accounts.add(each);
+    hasKey ||= keys?.matches(entry, arnsOf(envelope, body)) ?? true;
+  }
+  const known = [
+    { what: `${parseKeyId(key ?? '') ? 'key' : 'key, bucket or object'} ${key}`, isKnown: hasKey, hint: '' },
+    { what: `account ${account}`, isKnown: account === undefined || accounts.has(account), hint: '' },
+    {
+      what: `name ${event}`,
+      isKnown: event === undefined || events.has(event),
+      hint: didYouMean(event ?? '', [...events]),
+    },
+  ];
+  const unknown = known.find(({ isKnown }) => !isKnown);
+  if (unknown !== undefined)
+    throw new Failure(`The audit log has no event of the ${unknown.what}${unknown.hint}.`);
+}
+
+interface Times {
+  readonly since: number | undefined;
+  readonly until: number | undefined;
+}
+
+export function timesOf({ since, until, day }: FilterOptions, now: number): Times {
+  if (day === undefined)
+    return { since: parseTime('--since', since, now), until: parseTime('--until', until, now) };
+  if (since !== undefined || until !== undefined)
+    throw new Failure('--day cannot be combined with --since or --until.', EXIT_USAGE);
+  const today = now - (now % DAY_MS);
+  const days = new Map(Object.entries({ today, yesterday: today - DAY_MS }));
+  const start = days.get(day) ?? (day.includes('T') ? undefined : parseIsoDate(day));
+  if (start === undefined)
+    throw new Failure(`--day takes today, yesterday or a date such as 2026-11-24, not ${day}.`, EXIT_USAGE);
+  return { since: start, until: start + DAY_MS - 1 };
+}
+
+/** Parses an absolute time, or an age such as `15m`, `2h` or `7d`, to milliseconds since the epoch. */
+export function parseTime(option: string, text: string | undefined, now: number): number | undefined {
+  if (text === undefined) return undefined;
+  const [, count, unit = ''] = AGO.exec(text) ?? [];
+  const time = count === undefined ? Date.parse(text) : now - Number(count) * (UNIT_MS[unit] ?? 0);
+  if (!Number.isNaN(time)) return time;
+  throw new Failure(
+    `${option} takes a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d. Not ${text}.`,
+    EXIT_USAGE,
+  );
+}

@@ -1,0 +1,154 @@
+/**
+ * Reads the audit log for the operator's commands. The log's storage layer, the journal, is read from its
+ * files in the data folder, or through the running node if it is in PostgreSQL.
+ */
+
+import { journalPath, journalTokenPath } from '../../../base/files/data-files.ts';
+import { readFileIfExists } from '../../../base/files/durable-file.ts';
+import { findRestoredLog, readRestoredLog } from '../../../server/backup/restore/restored-log.ts';
+import type { JournalPage, JournalQuery } from '../../../server/log-tree/operations/read-journal.ts';
+import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
+import { JournalFiles, type ReadOptions } from '../../../server/platform/audit/journal/read-files.ts';
+import { refuseOldFolder } from '../../../server/platform/database/old-folder.ts';
+import { eventId } from '../../../verify/log/entry.ts';
+import { callOperator } from '../../client/operator-client.ts';
+import { Failure } from '../../terminal/failure.ts';
+
+export type { ReadOptions };
+
+/** A search from the end reads this many entries at a time. */
+const WINDOW = 2000;
+
+type AskNode = (query: JournalQuery, signal?: AbortSignal) => Promise<JournalPage>;
+
+/** The indexes of the retained, numbered entries. */
+type Extent = Readonly<Record<'first' | 'size', number>>;
+
+interface JournalSource {
+  extent(): Promise<Extent>;
+  read(options: ReadOptions): AsyncIterable<JournalEntry>;
+  /** Yields numbered entries; `to` is exclusive. */
+  range(from: number, to: number): AsyncIterable<JournalEntry>;
+  /** Returns the events that have no index yet. */
+  waiting(): Promise<readonly JournalEntry[]>;
+}
+
+/** Returns the entries in order. Rejects with JournalError or Failure. */
+export async function* readJournal(data: string, options: ReadOptions = {}): AsyncGenerator<JournalEntry> {
+  yield* (await openJournal(data)).read(options);
+}
+
+/** Returns the index before which retention has removed the entries. */
+export const firstRetained = async (data: string): Promise<number> =>
+  (await (await openJournal(data)).extent()).first;
+
+async function openJournal(data: string): Promise<JournalSource> {
+  const ask = await findNode(data);
+  if (ask !== undefined) return throughNode(ask);
+  await refuseOldFolder(data);
+  const folder = journalPath(data);
+  // Ignore errors here, because `JournalFiles.open` reports an unreadable folder.
+  const restored = await findRestoredLog(folder).catch(() => undefined);
+  return restored ? inRestored(folder, restored.first) : inBlocks(await JournalFiles.open(folder));
+}
+
+const throughNode = (ask: AskNode): JournalSource => ({
+  extent: () => ask({ From: 0, To: 0 }).then(({ First, Size }) => ({ first: First, size: Size })),
+  read: (options) => readFromNode(ask, options),
+  range: (From, To) => readPages(ask, { From, To }),
+  waiting: async () => [],
+});
+
+const inBlocks = (files: JournalFiles): JournalSource => ({
+  extent: async () => files.head,
+  read: (options) => files.read(options),
+  async *range(from, to) {
+    for await (const entry of files.numbered(from)) {
+      if (entry.index >= to) return;
+      yield entry;
+    }
+  },
+  waiting: () => files.waiting(),
+});
+
+/**
+ * Reads the log of a restored folder on which no server has started yet. Its size is unknown, so it is read
+ * whole.
+ */
+const inRestored = (folder: string, first: number): JournalSource => ({
+  extent: async () => ({ first, size: first + 1 }),
+  read({ from, follow }) {
+    if (follow) throw new Failure(`${folder} can be followed once the server has started and converted it.`);
+    return readRestoredLog(folder, from);
+  },
+  range: (from) => readRestoredLog(folder, from),
+  waiting: async () => [],
+});
+
+async function* readFromNode(
+  ask: AskNode,
+  { from = 0, since, follow }: ReadOptions,
+): AsyncGenerator<JournalEntry> {
+  let next = yield* readPages(ask, { From: from, ...(since !== undefined && { Since: Math.floor(since) }) });
+  while (follow?.aborted === false) {
+    const page = await ask({ From: next, Wait: true }, follow).catch((error: unknown) => {
+      if (!follow.aborted) throw error;
+    });
+    if (page === undefined) return;
+    yield* entriesOf(page);
+    next = page.Next;
+  }
+}
+
+/**
+ * Returns the last `limit` entries that match, in order. It reads backwards until there are `enough`.
+ * `next` is the index after the last numbered entry.
+ */
+export async function lastEntries(
+  data: string,
+  matches: (entry: JournalEntry) => boolean,
+  limit: number,
+  enough = limit,
+): Promise<{ readonly entries: readonly JournalEntry[]; readonly next: number }> {
+  const journal = await openJournal(data);
+  let found = (await journal.waiting()).filter(matches).slice(-limit);
+  const { first, size } = await journal.extent();
+  for (let to = size; to > first && found.length < enough; to -= WINDOW) {
+    const here: JournalEntry[] = [];
+    for await (const entry of journal.range(Math.max(first, to - WINDOW), to))
+      if (matches(entry) && here.push(entry) > limit) here.shift();
+    found = [...here, ...found].slice(-limit);
+  }
+  return { entries: found, next: size };
+}
+
+/**
+ * Yields entries up to the journal's initial size, and returns the next index. The limit is needed because
+ * each call adds an event.
+ */
+async function* readPages(ask: AskNode, query: JournalQuery): AsyncGenerator<JournalEntry, number> {
+  let page = await ask(query);
+  const To = Math.min(query.To ?? page.Size, page.Size);
+  for (;;) {
+    yield* entriesOf(page);
+    if (page.Next >= To) return page.Next;
+    page = await ask({ From: page.Next, To });
+  }
+}
+
+/**
+ * Returns a function that reads the journal through the running node, or undefined unless it is in
+ * PostgreSQL.
+ */
+export async function findNode(data: string): Promise<AskNode | undefined> {
+  // Ignore errors here, because the reader of the journal's files reports an unreadable folder.
+  const Token = await readFileIfExists(journalTokenPath(data)).catch(() => undefined);
+  if (Token === undefined) return undefined;
+  return (query, signal) => callOperator(data, 'ReadJournal', { ...query, Token }, undefined, signal);
+}
+
+const entriesOf = ({ Entries }: JournalPage): readonly JournalEntry[] =>
+  Entries.map(({ Index, Envelope, Body }) => {
+    const envelope = Buffer.from(Envelope);
+    return { index: Index, id: eventId(envelope), envelope, body: Buffer.from(Body, 'base64') };
+  });

@@ -1,0 +1,48 @@
+/**
+ * Formats an audit log event as one line: time, account, operation, result, resources, caller, address and
+ * id.
+ */
+
+import { personLabel } from '../../../base/aws/person-label.ts';
+import { addressInWords } from '../../../base/aws/source-address.ts';
+import { asWord, printable } from '../../../base/text/printable.ts';
+import type { EventSummary } from '../../../server/platform/audit/event-summary.ts';
+
+export function eventLine(event: EventSummary): string {
+  const mark = originLabel(event);
+  const parts = [
+    new Date(event.Time).toISOString(),
+    event.Account,
+    event.Region,
+    asWord(event.Name).padEnd(20),
+    (event.ErrorCode ?? 'ok').padEnd(4),
+    event.Resources.map((arn) => asWord(shortArn(arn, event.Region))).join(',') || '-',
+    `${asWord(event.Principal)} ${addressInWords(event.SourceIPAddress)}${mark === undefined ? '' : ` (${mark})`}`,
+    event.EventId,
+  ];
+  return parts.map(printable).join('  ');
+}
+
+/** Describes the origin of a caller's credentials: a person's sign-in or access key, or the operator. */
+export const originLabel = (
+  event: Pick<EventSummary, 'AccessKeyId' | 'OperatorCredential' | 'Person' | 'PersonVia'>,
+) =>
+  event.Person === undefined
+    ? operatorLabel(event)
+    : `${personLabel(event.PersonVia)} ${asWord(event.Person)}`;
+
+/** Labels credentials that the operator created, or that derive from such an access key. */
+function operatorLabel({
+  AccessKeyId,
+  OperatorCredential: origin,
+}: Pick<EventSummary, 'AccessKeyId' | 'OperatorCredential'>): string | undefined {
+  if (origin === undefined) return undefined;
+  return origin === AccessKeyId ? `operator-created ${origin}` : `via ${origin}`;
+}
+
+/** Shortens an ARN by omitting the account and the Region `home`, which the line already shows. */
+function shortArn(arn: string, home: string): string {
+  const [, , , region, , ...resource] = arn.split(':');
+  if (resource.length === 0) return arn;
+  return region === '' || region === home ? resource.join(':') : `${region}:${resource.join(':')}`;
+}

@@ -1,0 +1,161 @@
+/**
+ * Matches audit log events by the name of a key, alias, bucket or object.
+ *
+ * An alias matches all events of its current key, and those of an earlier key while the alias pointed to it.
+ * The alias's history comes from the log. A running server is also queried for the current key, because the
+ * alias may be older than the log's retention period.
+ */
+
+import { parseKeyId } from '../../../base/ids.ts';
+import { didYouMean } from '../../../base/text/did-you-mean.ts';
+import {
+  abbreviatedKeyId,
+  isStoredAt,
+  normalizeSubject,
+} from '../../../server/custody/subjects/subject-name.ts';
+import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
+import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
+import { askServer } from '../../client/operator-client.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { readJournal } from './journal.ts';
+
+export interface NamedKeys {
+  /** `arns` are the event's resources and the keys that it used. */
+  matches(entry: JournalEntry, arns: readonly string[]): boolean;
+}
+
+/**
+ * Returns a matcher for a key, alias, bucket or object. Rejects with a Failure if the alias is in neither the
+ * server nor the journal, or if a plain name is both an alias and a bucket.
+ */
+export async function namedKeys(data: string, given: string): Promise<NamedKeys> {
+  const name = loggedSubject(given);
+  if (name.startsWith('s3://')) return anyArn((arn) => isStoredAt(arn, name.slice('s3://'.length)));
+  const start = abbreviatedKeyId(name) ?? parseKeyId(name);
+  if (start !== undefined) return anyArn((arn) => arn.startsWith(KMS) && arn.includes(`:key/${start}`));
+  const isAlias = /(?:^|:)alias\//.test(name);
+  if (!isAlias && name.startsWith('arn:')) return anyArn((arn) => arn === name);
+  const history = new AliasHistory(isAlias ? name : `alias/${name}`);
+  let isBucket = false;
+  for await (const entry of readJournal(data)) {
+    history.record(entry);
+    if (isAlias || isBucket || !envelopeIncludes(entry, `:::${name}`)) continue;
+    const { errorCode, resources } = parseEnvelope(entry);
+    isBucket = errorCode === undefined && resources.some((arn) => isStoredAt(arn, name));
+  }
+  const found = await askServer(data, 'FindAliases', {});
+  for (const { Arn, KeyArn } of found?.Aliases ?? []) history.addCurrent(Arn, KeyArn);
+  if (history.isKnown && isBucket)
+    throw new Failure(`${name} is a bucket and an alias: write s3://${name} or alias/${name}.`);
+  if (history.isKnown) return history;
+  if (!isAlias) return anyArn((arn) => isStoredAt(arn, name) || (!isBucket && isNamed(arn, name)));
+  throw new Failure(
+    `There is no alias ${name}, and none is recorded in the audit log${didYouMean(name, history.others)}.`,
+  );
+}
+
+/**
+ * Normalizes the name of a subject. Throws a Failure for the key of SSE-S3, whose uses have no events of
+ * their own.
+ */
+export function loggedSubject(given: string): string {
+  if (!given.startsWith('sse-s3:')) return normalizeSubject(given);
+  throw new Failure(
+    'The log records calls on objects, not on the key of SSE-S3. Name a bucket or an object.',
+    EXIT_USAGE,
+  );
+}
+
+const KMS = 'arn:aws:kms:';
+const anyArn = (isWanted: (arn: string) => boolean): NamedKeys => ({
+  matches: (_, arns) => arns.some(isWanted),
+});
+
+const isNamed = (arn: string, name: string): boolean =>
+  !arn.startsWith('arn:aws:s3:') && (arn === name || arn.endsWith(`:${name}`) || arn.endsWith(`/${name}`));
+
+/** The range of log entries, inclusive, during which an alias pointed to a key. */
+interface Span {
+  readonly alias: string;
+  readonly key: string;
+  readonly from: number;
+  to: number;
+}
+
+/** The end of a span while the alias still points to its key. */
+const OPEN = Number.POSITIVE_INFINITY;
+const CHANGES = ['CreateAlias', 'UpdateAlias', 'DeleteAlias'];
+
+/** Tracks which keys an alias has pointed to, and matches the events of those keys. */
+class AliasHistory implements NamedKeys {
+  readonly #name: string;
+  readonly #spans: Span[] = [];
+  readonly #currentKeys = new Set<string>();
+  readonly #others = new Set<string>();
+  #next = 0;
+
+  constructor(name: string) {
+    this.#name = name;
+  }
+
+  get isKnown(): boolean {
+    return this.#spans.length > 0 || this.#currentKeys.size > 0;
+  }
+
+  /** The other aliases, for suggestions. They are ARNs if the user gave an ARN. */
+  get others(): readonly string[] {
+    return [...this.#others];
+  }
+
+  addCurrent(alias: string, key: string): void {
+    if (isNamed(alias, this.#name)) this.#currentKeys.add(key);
+    else this.#others.add(this.#inRequestedForm(alias));
+  }
+
+  matches(entry: JournalEntry, arns: readonly string[]): boolean {
+    this.record(entry);
+    const { index } = entry;
+    return arns.some(
+      (arn) =>
+        this.#currentKeys.has(arn) ||
+        isNamed(arn, this.#name) ||
+        this.#spans.some(
+          ({ key, from, to }) => key === arn && (to === OPEN || (from <= index && index <= to)),
+        ),
+    );
+  }
+
+  /** Records a change of the alias. An entry that was seen before is skipped. */
+  record(entry: JournalEntry): void {
+    if (entry.index < this.#next) return;
+    this.#next = entry.index + 1;
+    if (!envelopeIncludes(entry, 'Alias"')) return;
+    const envelope = parseEnvelope(entry);
+    if (envelope.errorCode !== undefined || !CHANGES.includes(envelope.name)) return;
+    const alias = aliasOf(envelope, entry);
+    if (alias === undefined) return;
+    if (!isNamed(alias, this.#name)) {
+      this.#others.add(this.#inRequestedForm(alias));
+      return;
+    }
+    const before = this.#spans.findLast((span) => span.alias === alias);
+    // The event that changes the alias matches both the old key and the new one.
+    if (before?.to === OPEN) before.to = entry.index;
+    const key = envelope.resources.find((arn) => arn.includes(':key/'));
+    if (key === undefined) return;
+    const to = envelope.name === 'DeleteAlias' ? entry.index : OPEN;
+    this.#spans.push({ alias, key, from: entry.index, to });
+  }
+
+  #inRequestedForm(alias: string): string {
+    return this.#name.startsWith('arn:') ? alias : alias.slice(alias.indexOf(':alias/') + 1);
+  }
+}
+
+/** Returns the ARN of the event's alias, or undefined if the body was erased. */
+function aliasOf({ account, region }: Envelope, entry: JournalEntry): string | undefined {
+  const body = parseBody(entry);
+  const name = body?.requestParameters?.aliasName;
+  if (typeof name === 'string') return `arn:aws:kms:${region}:${account}:${name}`;
+  return body?.resources?.find((arn) => arn.includes(':alias/'));
+}

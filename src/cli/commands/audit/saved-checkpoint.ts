@@ -1,0 +1,51 @@
+/**
+ * Loads and saves the audit log checkpoint from the last `lockholm audit verify`. The next run checks that
+ * the log extends it. See docs/internals/formats/log-tree.md, "Saved checkpoints".
+ */
+import { resolve } from 'node:path';
+import { readFileIfExists } from '../../../base/files/durable-file.ts';
+import { type Checkpoint, openCheckpoint } from '../../../base/tlog/checkpoint.ts';
+import { TlogError } from '../../../base/tlog/error.ts';
+import { parseVerifierKey, type VerifierKey } from '../../../base/tlog/note.ts';
+import { writePrivateFile } from '../../installation/user-state.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+
+/**
+ * The exit code if the log contradicts a checkpoint or lacks a signature. Code 1 means that it could not be
+ * checked.
+ */
+export const EXIT_LOG_WRONG = 3;
+
+export interface SavedCheckpoint extends Checkpoint {
+  readonly key: VerifierKey;
+}
+
+/** Returns undefined if there is no such file. Rejects with Failure if it is damaged. */
+export async function loadSaved(path: string): Promise<SavedCheckpoint | undefined> {
+  const text = await readFileIfExists(path);
+  if (text === undefined) return undefined;
+  try {
+    const end = text.indexOf('\n');
+    const key = parseVerifierKey('log', text.slice(0, end));
+    return { ...openCheckpoint(text.slice(end + 1), key), key };
+  } catch (error) {
+    if (!(error instanceof TlogError)) throw error;
+    throw new Failure(`${path} is not a saved checkpoint: ${error.message}.`, undefined, error);
+  }
+}
+
+export const save = (path: string, key: VerifierKey, note: string): Promise<void> =>
+  writePrivateFile(resolve(path), `${key.text}\n${note}`);
+
+/** Parses the value of `--key` or `--witness`. */
+export function keyOption(type: VerifierKey['type'], text: string): VerifierKey {
+  try {
+    return parseVerifierKey(type, text);
+  } catch (error) {
+    throw new Failure(
+      `${text || 'An empty key'} is refused: ${(error as Error).message}.`,
+      EXIT_USAGE,
+      error,
+    );
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * Opens the audit log's entries and Merkle tree for `lockholm audit verify`. The tree is read from the
+ * database in the data folder, or through the running node if the database is PostgreSQL.
+ */
+import { existsSync } from 'node:fs';
+import { storePath } from '../../../base/files/data-files.ts';
+import { readTile } from '../../../server/log-tree/tree/bundle.ts';
+import { bundlesInFolder } from '../../../server/log-tree/tree/bundle-store.ts';
+import { TREE_ROW, type TreeRecord, tileId, treeTable } from '../../../server/platform/audit/tree-rows.ts';
+import { refuseOldFolder } from '../../../server/platform/database/old-folder.ts';
+import { RULES_ROW, rulesTable } from '../../../server/platform/service/custodians/rules.ts';
+import type { StoredLog } from '../../../verify/log/whole-log.ts';
+import { callOperator } from '../../client/operator-client.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { findNode, firstRetained, readJournal } from './journal.ts';
+
+/** The log as it is stored. Nothing in it has been verified. */
+export interface OpenedLog extends StoredLog, Disposable {
+  readonly record: TreeRecord | undefined;
+  /** The custodians' current rules, as JSON. */
+  readonly rules: string | undefined;
+}
+
+const decode = (hashes: unknown) => (typeof hashes === 'string' ? Buffer.from(hashes, 'base64') : undefined);
+
+export async function openStoredLog(data: string): Promise<OpenedLog> {
+  const read = (from: number) => readJournal(data, { from });
+  const journal = { read, firstRetained: () => firstRetained(data) };
+  if ((await findNode(data)) !== undefined) {
+    const { Record, Rules } = await callOperator(data, 'ReadTree', {});
+    const record: TreeRecord | undefined = JSON.parse(Record) ?? undefined;
+    return {
+      record,
+      rules: Rules,
+      ...journal,
+      readTile: tilesOfNode(data, record?.prefix),
+      [Symbol.dispose]() {},
+    };
+  }
+  if (!existsSync(storePath(data)))
+    throw new Failure(
+      `${data} has neither a database nor a running node. Name the server's data folder with --data.`,
+    );
+  await refuseOldFolder(data);
+  const { openUnverifiedRows } = await import('../../../server/platform/database/sqlite/inspect.ts');
+  const rows = openUnverifiedRows(storePath(data), true);
+  const record = (await rows.get(treeTable, TREE_ROW))?.value;
+  return {
+    record,
+    rules: JSON.stringify((await rows.get(rulesTable, RULES_ROW))?.value.rules),
+    ...journal,
+    readTile: (level, index) =>
+      readTile({ get: rows.get, store: bundlesInFolder(data) }, record?.prefix ?? '', level, index),
+    [Symbol.dispose]: rows[Symbol.dispose],
+  };
+}
+
+/**
+ * Returns a reader of the tree's tiles. It fetches a page of tiles at a time, because each call adds a log
+ * entry.
+ */
+function tilesOfNode(data: string, Prefix = ''): StoredLog['readTile'] {
+  const pages = new Map<number, Readonly<Record<string, string>>>();
+  return async (Level, Index) => {
+    const id = tileId(Prefix, Level, Index);
+    if (pages.get(Level)?.[id] === undefined) {
+      const page = await callOperator(data, 'ReadTiles', {
+        Prefix,
+        Level,
+        Index,
+      });
+      pages.set(Level, page.Tiles);
+    }
+    return decode(pages.get(Level)?.[id]);
+  };
+}

@@ -1,0 +1,172 @@
+/**
+ * `lockholm audit tail`: prints and follows the audit log. The operator reads it from the data folder, and a
+ * tenant reads one account's log through the API.
+ */
+
+import { once } from 'node:events';
+import { fdatasyncSync, fstatSync } from 'node:fs';
+import { type Command, Option } from 'commander';
+import type { LogEvent } from '../../../base/aws/shapes/lockholm.ts';
+import { printableJson } from '../../../base/text/printable.ts';
+import { toCloudTrail } from '../../../server/platform/audit/cloudtrail.ts';
+import { type JournalEntry, JournalError } from '../../../server/platform/audit/contract.ts';
+import { summarize } from '../../../server/platform/audit/event-summary.ts';
+import { isRowsChanged } from '../../../server/platform/audit/fresh-rows/entries.ts';
+import { parseEvent } from '../../../verify/log/entry.ts';
+import { addProfileOptions } from '../../client/api-profile.ts';
+import { isTenant } from '../../client/custody-connection.ts';
+import { addServerOptions } from '../../program/program.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { watchSubjects } from './callers.ts';
+import { readFromCursor } from './cursor.ts';
+import { type FilterOptions, makeFilter } from './filter.ts';
+import { lastEntries, readJournal } from './journal.ts';
+import { eventLine } from './line.ts';
+import { TenantLog } from './tenant-log.ts';
+
+export interface Output {
+  /** Returns false if the caller should wait for `drain`. */
+  write(text: string, written?: (error?: Error | null) => void): boolean;
+  readonly fd?: number;
+  once(event: 'drain', listener: () => void): unknown;
+}
+
+const LIMIT = 20;
+
+const defineCommand = (audit: Command) =>
+  addServerOptions(
+    addProfileOptions(
+      audit
+        .command('tail')
+        .description(`Show the last ${LIMIT} events, or all events since a given time`)
+        .option('-f, --follow', 'keep printing new events until interrupted')
+        .option('-n, --limit <count>', 'show at most this many of the most recent events')
+        .option(
+          '--since <time>',
+          'the start of the period: a time such as 2026-11-24T12:00:00Z, or an age such as 30s, 15m, 2h or 7d',
+        )
+        .option('--until <time>', 'the end of the period, in the same form as --since')
+        .option('--day <day>', 'show only this day: today, yesterday or a date such as 2026-11-24, in UTC')
+        .option('--account <account>', 'show only the events of this account')
+        .option(
+          '--key <id>',
+          'show only the events for this key: its ID, its ARN, or a current or former alias',
+        )
+        .option('--who <name>', 'show only the calls of this SSO user, user/NAME, role/NAME or account ID')
+        .option('--event <name>', 'show only events with this name, such as Decrypt')
+        .option(
+          '--operator-credential <id>',
+          'show only calls made with this operator-created access key, or with credentials derived from it',
+        )
+        .addOption(
+          new Option(
+            '--cursor <file>',
+            'show all events after the position saved in this file, then update the file',
+          ).conflicts(['limit', 'since', 'until', 'day', 'key']),
+        ),
+    ),
+  );
+
+export type TailOptions = OptionsOf<typeof defineCommand, keyof FilterOptions>;
+
+export function registerTail(audit: Command): void {
+  defineCommand(audit).action(async (options) => {
+    const interrupt = new AbortController();
+    process.once('SIGINT', () => interrupt.abort());
+    if (options.cursor !== undefined) process.once('SIGTERM', () => interrupt.abort());
+    await auditTail(options, process.stdout, interrupt.signal);
+  });
+}
+
+/** Prints the matching events to `out`, one per line. With `json`, they are CloudTrail records. */
+export async function auditTail(options: TailOptions, out: Output, interrupt: AbortSignal): Promise<void> {
+  const limit = parseLimit(options);
+  if (isTenant(options)) return tailAsTenant(options, limit, out, interrupt);
+  const { data } = options;
+  const show = (entry: JournalEntry) =>
+    options.json ? printableJson(toCloudTrail(entry)) : eventLine(summarize(parseEvent(entry)));
+  const watch = watchSubjects(options.who);
+  let printed = 0;
+  const print = async (entry: JournalEntry): Promise<void> => {
+    printed += 1;
+    if (options.who !== undefined) watch(summarize(parseEvent(entry)));
+    await writeLine(out, show(entry));
+  };
+  await addJournalAdvice(async () => {
+    const filter = await makeFilter(options.data, options, Date.now());
+    if (options.cursor !== undefined) {
+      const { cursor: path, follow = false } = options;
+      const handle = async (entry: JournalEntry) => (filter.matches(entry) ? print(entry) : undefined);
+      return readFromCursor({ data, path, follow, interrupt, handle, flush: () => flush(out) });
+    }
+    // Every change also logs an entry about the rows that it changed. Hide those unless `--event` is given.
+    const isShown = (entry: JournalEntry) =>
+      filter.matches(entry) && (options.event !== undefined || !isRowsChanged(entry));
+    let from = 0;
+    if (limit !== undefined) {
+      const { entries, next } = await lastEntries(data, isShown, limit);
+      // With `--follow`, events that have no index yet are printed later, by the loop below.
+      for (const entry of entries) if (!options.follow || entry.index < next) await print(entry);
+      from = next;
+    }
+    if (limit === undefined || options.follow) {
+      const follow = options.follow ? { follow: interrupt } : {};
+      const since = filter.since === undefined ? {} : { since: filter.since };
+      for await (const entry of readJournal(data, { from, ...since, ...follow })) {
+        if (isShown(entry)) await print(entry);
+      }
+    }
+    if (printed === 0 && !options.follow) await filter.requireKnown();
+  });
+}
+
+async function tailAsTenant(
+  options: TailOptions,
+  limit: number | undefined,
+  out: Output,
+  interrupt: AbortSignal,
+): Promise<void> {
+  if (options.cursor !== undefined)
+    throw new Failure('--cursor needs the data folder. With a profile, use --since or --follow.', EXIT_USAGE);
+  const log = await TenantLog.open(options);
+  const watch = watchSubjects(options.who);
+  const print = (event: LogEvent) => {
+    watch(event);
+    return writeLine(out, options.json ? printableJson(JSON.parse(event.Record)) : eventLine(event));
+  };
+  for await (const event of limit === undefined ? log.remaining(interrupt) : await log.last(limit))
+    await print(event);
+  if (options.follow) for await (const event of log.follow(interrupt)) await print(event);
+}
+
+async function writeLine(out: Output, line: string): Promise<void> {
+  if (!out.write(`${line}\n`)) await once(out as NodeJS.WritableStream, 'drain');
+}
+
+/** Resolves when all output is written, and is durable if it goes to a file. */
+async function flush(out: Output): Promise<void> {
+  await new Promise<void>((resolve, reject) => out.write('', (error) => (error ? reject(error) : resolve())));
+  if (out.fd !== undefined && fstatSync(out.fd).isFile()) fdatasyncSync(out.fd);
+}
+
+/** Returns the maximum number of events to show, or undefined for no limit. */
+function parseLimit({ limit, since, day }: TailOptions): number | undefined {
+  if (limit === undefined) return since === undefined && day === undefined ? LIMIT : undefined;
+  if (/^[1-9][0-9]{0,6}$/.test(limit)) return Number(limit);
+  throw new Failure(`--limit takes a number from 1 to 9999999, not ${limit}.`, EXIT_USAGE);
+}
+
+/** Runs `read`, and converts a JournalError to a Failure with advice for the operator. */
+export async function addJournalAdvice(read: () => Promise<void>): Promise<void> {
+  try {
+    await read();
+  } catch (error) {
+    if (!(error instanceof JournalError)) throw error;
+    const next =
+      error.code === 'unavailable'
+        ? " Name the server's data folder with --data. As a tenant, use --profile."
+        : '';
+    throw new Failure(error.message + next, undefined, error);
+  }
+}

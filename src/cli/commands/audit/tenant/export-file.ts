@@ -1,0 +1,38 @@
+/**
+ * Reads the file of `lockholm audit export`, which has a record on each line:
+ * docs/internals/formats/evidence.md.
+ */
+import { createReadStream } from 'node:fs';
+import { isObject } from '../../../../base/text/json.ts';
+import { TlogError } from '../../../../base/tlog/error.ts';
+import { EVIDENCE_FORMAT, type Evidence } from '../../../../verify/tenant/evidence.ts';
+
+/** An entry takes at most 360 KiB. */
+const LINE_MAX = 1024 * 1024;
+
+export async function* readEvidence(path: string): Evidence {
+  let rest = '';
+  let number = 0;
+  const malformed = (problem: string) =>
+    new TlogError('malformed', `line ${number + 1} of ${path} ${problem}`);
+  const parse = (line: string): unknown => {
+    try {
+      return JSON.parse(line);
+    } catch {
+      throw malformed('is not JSON');
+    }
+  };
+  for await (const chunk of createReadStream(path, 'utf8')) {
+    const lines = `${rest}${chunk}`.split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) {
+      const record = parse(line);
+      if (number === 0 && !(isObject(record) && record.Format === EVIDENCE_FORMAT))
+        throw new TlogError('malformed', `${path} was not written by lockholm audit export`);
+      yield record;
+      number += 1;
+    }
+    if (rest.length > LINE_MAX) throw malformed('is too long');
+  }
+  if (rest !== '') throw malformed('is incomplete');
+}

@@ -1,0 +1,26 @@
+/** The state file in which a tenant's `lockholm audit verify` records its last successful check. */
+
+import { resolve } from 'node:path';
+import { profileNameOf } from '../../../../base/aws/profiles/resolve.ts';
+import { schemaProblems } from '../../../../base/text/schema.ts';
+import { type Saved, savedSchema } from '../../../../verify/tenant/saved-state.ts';
+import type { ApiClient } from '../../../client/api-client.ts';
+import { readState, statePath } from '../../../installation/user-state.ts';
+import { Failure } from '../../../terminal/failure.ts';
+
+/**
+ * Returns the file's path. The name uses no data from the server, so a server cannot make the client lose its
+ * state.
+ */
+export function savedPath(state: string | undefined, { endpoint, target }: ApiClient): string {
+  const name = `${profileNameOf(target.profile, process.env)}@${endpoint.host}`;
+  return state === undefined ? statePath('audit', `${encodeURIComponent(name)}.json`) : resolve(state);
+}
+
+export async function readSaved(path: string): Promise<Saved | undefined> {
+  const saved = await readState<Saved>(path);
+  if (saved === undefined || schemaProblems(savedSchema, saved).length === 0) return saved;
+  throw new Failure(
+    `${path} was not written by a tenant’s lockholm audit verify. Name another file with --state.`,
+  );
+}

@@ -1,0 +1,43 @@
+/**
+ * The options `--key` and `--witness`, which name the public keys to trust when an audit log or a signed
+ * custody report is verified.
+ */
+
+import { TlogError } from '../../../base/tlog/error.ts';
+import type { Trust } from '../../../verify/log/trust.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
+import { EXIT_LOG_WRONG, keyOption } from './saved-checkpoint.ts';
+
+export const UNPINNED =
+  'This key came with the evidence. Compare it with the server’s, or give it with --key.';
+
+export const addTrustOptions = optionGroup((command) =>
+  command
+    .option(
+      '--key <key>',
+      'the verifier key of the audit log, NAME+ID+KEY (default: the saved key or the profile’s key, or else the key that comes with the evidence)',
+    )
+    .option(
+      '--witness <key>',
+      'require the cosignature of the witness with this verifier key; may be repeated',
+      (value: string, before: readonly string[] = []) => [...before, value],
+    ),
+);
+
+export type TrustOptions = OptionsOf<typeof addTrustOptions>;
+
+export const parseTrust = ({ key, witness = [] }: TrustOptions): Trust => ({
+  key: key === undefined ? undefined : keyOption('log', key),
+  witnesses: witness.map((text) => keyOption('witness', text)),
+});
+
+/** Rethrows an error, as a Failure with its own exit code if the evidence is wrong. */
+export function failCheck(error: unknown, advice?: string): never {
+  if (!(error instanceof TlogError)) throw error;
+  throw new Failure(
+    `The check failed: ${error.message}.${advice ? `\n${advice}.` : ''}`,
+    EXIT_LOG_WRONG,
+    error,
+  );
+}

@@ -1,0 +1,189 @@
+/** `lockholm audit who`: summarizes from the audit log who used a key, bucket or object. */
+
+import type { Command } from 'commander';
+import type { EventCount, PersonVia } from '../../../base/aws/shapes/lockholm.ts';
+import { addressInWords } from '../../../base/aws/source-address.ts';
+import { asWord, unpadded } from '../../../base/text/printable.ts';
+import { PERSON_HELP } from '../../../server/custody/subjects/person-name.ts';
+import { SUBJECT_HELP } from '../../../server/custody/subjects/subject-name.ts';
+import { isOwnerCopy } from '../../../server/platform/audit/contract.ts';
+import { summarize } from '../../../server/platform/audit/event-summary.ts';
+import { parseEvent } from '../../../verify/log/entry.ts';
+import { addProfileOptions } from '../../client/api-profile.ts';
+import { isTenant } from '../../client/custody-connection.ts';
+import { askServer } from '../../client/operator-client.ts';
+import { entriesOfPerson } from '../../client/person-filter.ts';
+import { addServerOptions } from '../../program/program.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { print, printJson, printTable } from '../../terminal/output.ts';
+import { isPersonName, watchSubjects } from './callers.ts';
+import { type FilterOptions, makeFilter } from './filter.ts';
+import { readJournal } from './journal.ts';
+import { originLabel } from './line.ts';
+import { addJournalAdvice } from './tail.ts';
+import { TenantLog } from './tenant-log.ts';
+
+/** Calls of one principal with one access key from one address. */
+interface User {
+  readonly Principal: string;
+  /** Absent for a service that acted without a user. */
+  readonly AccessKeyId?: string;
+  readonly AccessKeyName?: string;
+  readonly OperatorCredential?: string;
+  readonly Person?: string;
+  readonly PersonSubject?: string;
+  readonly PersonVia?: PersonVia;
+  readonly SourceIPAddress: string;
+  Calls: number;
+  /** Numbers of calls by operation; failed calls are counted by error. */
+  readonly Operations: Record<string, number>;
+  First: string;
+  Last: string;
+}
+
+const defineCommand = (audit: Command) =>
+  addServerOptions(
+    addProfileOptions(
+      audit
+        .command('who')
+        .argument('<subject>', SUBJECT_HELP)
+        .summary('Show who used a key, bucket or object')
+        .description(
+          'Show who used a key, bucket or object. The output shows how often each caller used it, from which address, and with which access key.',
+        )
+        .option('--who <name>', `show only the calls of an SSO user, ${PERSON_HELP}`)
+        .option('--day <day>', 'show only this day: today, yesterday or a date such as 2026-11-24, in UTC')
+        .option(
+          '--since <time>',
+          'the start of the period: a time such as 2026-11-24T12:00:00Z, or an age such as 30s, 15m, 2h or 7d',
+        )
+        .option('--until <time>', 'the end of the period, in the same form as --since')
+        .option('--account <account>', 'show only the calls of this account'),
+    ),
+  );
+
+export type WhoOptions = OptionsOf<typeof defineCommand, 'account' | 'since' | 'until' | 'day'> &
+  Pick<FilterOptions, 'key'>;
+
+export function registerWho(audit: Command): void {
+  defineCommand(audit).action(async (key, { json, ...options }) => {
+    const users = await usersOf({ ...options, key });
+    if (json) printJson({ Users: users });
+    else if (users.length === 0)
+      print(`The log has no such call on ${key}. It does not list requests that failed authentication.`);
+    else printTable(HEAD, users.map(cells));
+  });
+}
+
+const HEAD = ['CALLS', 'LAST', 'PRINCIPAL', 'ACCESS KEY', 'NAME', 'FROM', 'OPERATIONS', 'ORIGIN'];
+const cells = (user: User): readonly string[] => [
+  String(user.Calls),
+  user.Last,
+  asWord(user.Principal),
+  user.AccessKeyId ?? '-',
+  unpadded(user.AccessKeyName ?? '-'),
+  addressInWords(user.SourceIPAddress),
+  Object.entries(user.Operations)
+    .map(([name, count]) => `${name} ${count}`)
+    .join(', '),
+  originLabel(user) ?? '-',
+];
+
+/** Returns the callers of a subject, most frequent first. Rejects with a Failure for an unknown one. */
+export async function usersOf(options: WhoOptions): Promise<readonly User[]> {
+  const users = await selectUsers(options);
+  const names = isTenant(options) ? new Map<string, string>() : await keyNames(options.data);
+  return users
+    .toSorted((a, b) => b.Calls - a.Calls)
+    .map((user) => {
+      const name = names.get(user.AccessKeyId ?? '');
+      return name === undefined ? user : { ...user, AccessKeyName: name };
+    });
+}
+
+/**
+ * Counts the callers that `who` selects. A name without an @ is tried as a single sign-on user, then as an
+ * account.
+ */
+async function selectUsers({ who, ...options }: WhoOptions): Promise<readonly User[]> {
+  if (who !== undefined && isPersonName(who)) {
+    const ofPerson = await countUsers({ ...options, who });
+    ofPerson.forEach(watchSubjects(who));
+    if (ofPerson.length > 0 || who.includes('@')) return ofPerson;
+  }
+  return entriesOfPerson(options.data, who, await countUsers(options));
+}
+
+async function countUsers(options: WhoOptions): Promise<readonly User[]> {
+  const users = new Map<string, User>();
+  await addJournalAdvice(async () => {
+    const counts = isTenant(options)
+      ? (await TenantLog.open(options)).countByCaller()
+      : callsInFolder(options);
+    for await (const each of counts) count(each, users);
+  });
+  return [...users.values()];
+}
+
+async function* callsInFolder(options: WhoOptions): AsyncGenerator<EventCount> {
+  const filter = await makeFilter(options.data, options, Date.now());
+  const since = filter.since === undefined ? {} : { since: filter.since };
+  let isEmpty = true;
+  for await (const entry of readJournal(options.data, since)) {
+    if (!filter.matches(entry)) continue;
+    const parsed = parseEvent(entry);
+    if (isOwnerCopy(parsed.envelope)) continue;
+    const event = summarize(parsed);
+    isEmpty = false;
+    yield { ...event, Count: 1, First: event.Time, Last: event.Time };
+  }
+  if (isEmpty) await filter.requireKnown();
+}
+
+function count(calls: EventCount, users: Map<string, User>): void {
+  const {
+    Principal = '',
+    SourceIPAddress = '',
+    AccessKeyId,
+    OperatorCredential,
+    Person,
+    PersonSubject,
+    PersonVia,
+    Name,
+    ErrorCode,
+    Count,
+  } = calls;
+  const First = new Date(calls.First).toISOString();
+  const Last = new Date(calls.Last).toISOString();
+  const caller = {
+    Principal,
+    ...(AccessKeyId !== undefined && { AccessKeyId }),
+    ...(OperatorCredential !== undefined && { OperatorCredential }),
+    ...(Person !== undefined && PersonSubject !== undefined && { Person, PersonSubject }),
+    ...(PersonVia !== undefined && { PersonVia }),
+    SourceIPAddress,
+  };
+  const user = users.getOrInsert(JSON.stringify(caller), {
+    ...caller,
+    Calls: 0,
+    Operations: {},
+    First,
+    Last,
+  });
+  const operation = ErrorCode === undefined ? Name : `${Name} (${ErrorCode})`;
+  user.Calls += Count;
+  user.Operations[operation] = (user.Operations[operation] ?? 0) + Count;
+  // Concurrent calls can be logged out of time order.
+  if (First < user.First) user.First = First;
+  if (Last > user.Last) user.Last = Last;
+}
+
+/** Returns the names of access keys that have one. Without a server there are none. */
+async function keyNames(data: string): Promise<ReadonlyMap<string, string>> {
+  const listed = await askServer(data, 'ListAccessKeys', {});
+  return new Map(
+    (listed?.AccessKeys ?? []).flatMap(({ AccessKeyId, Name }) =>
+      Name === undefined ? [] : [[AccessKeyId, Name]],
+    ),
+  );
+}

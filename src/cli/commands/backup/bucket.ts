@@ -1,0 +1,154 @@
+/**
+ * The options that the `backup` commands share for accessing a repository in an S3 bucket and for naming the
+ * seal, with the functions that open the repository. A repository in a bucket is encrypted with a key that is
+ * derived from the server's root key, so decrypting it requires the seal.
+ */
+
+import { type Command, type CommandUnknownOpts, Option } from 'commander';
+import type { Proxies } from '../../../base/net/proxy.ts';
+import {
+  type BackupKey,
+  type SealedPoint,
+  type SealState,
+  SHARES_TO_KEY_HOST,
+} from '../../../keys/seal/state.ts';
+import type { ObjectStore } from '../../../server/backup/repository/bucket.ts';
+import { RepositoryCipher } from '../../../server/backup/repository/cipher.ts';
+import { openCopyOfBucket } from '../../../server/backup/repository/pulled.ts';
+import { BucketClient } from '../../../server/platform/bucket/client.ts';
+import { type BucketSettings, isBucketUrl } from '../../../server/platform/bucket/settings.ts';
+import { readText } from '../../client/approval-files.ts';
+import type { StoreSettings } from '../../client/database.ts';
+import { decryptShares } from '../../client/seal-shares.ts';
+import { type Flags, givenFlags } from '../../program/program.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { type OptionsOf, optionGroup, setElsewhere } from '../../terminal/options.ts';
+import { printNotice, quoteForShell } from '../../terminal/output.ts';
+import type { ServeFlag } from '../serve.ts';
+
+/** Returns the decrypted Shamir shares that the user has supplied for a seal. */
+export type FindShares = (state: SealState) => Promise<readonly string[]>;
+
+/** The server's settings that commands need. Each function merges flags, environment and settings file. */
+export interface BackupSettings {
+  readonly flags: readonly ServeFlag[];
+  seal(flags: Flags): string;
+  hasKeyHost(flags: Flags): boolean;
+  requireSealOpens(
+    flags: Flags,
+    point: SealedPoint,
+    findShares: FindShares,
+  ): Promise<'opens' | 'absent' | 'closed'>;
+  readonly store: StoreSettings;
+  bucket(flags: Flags, url: string): BucketSettings;
+  /** Returns the configured proxies, or else those of the environment. */
+  proxies(flags: Flags): Proxies;
+  key(flags: Flags, findShares: FindShares): Promise<BackupKey>;
+}
+
+const BUCKET_FLAGS = ['backup-endpoint', 'backup-region', 'backup-ca', 'backup-credentials'];
+const STORE_FLAGS = ['store-password-file'];
+const SEAL_FLAGS = ['seal', 'seal-command', 'seal-pkcs11', 'key-host', 'key-host-key'];
+
+function addFlags(command: Command, { flags }: BackupSettings, keys: readonly string[]): Command {
+  for (const { key, takes, description, env, isObsolete = false } of flags)
+    if (keys.includes(key))
+      command.addOption(new Option(`--${key} ${takes}`, `${description} (${env})`).hideHelp(isObsolete));
+  return command;
+}
+
+export const addBucketOptions = optionGroup((command, settings: BackupSettings) =>
+  addFlags(command, settings, BUCKET_FLAGS).option(
+    '--config <file>',
+    'the server’s configuration file (LOCKHOLM_CONFIG)',
+  ),
+);
+
+export const addSealOptions = optionGroup((command, settings: BackupSettings) => {
+  const withFlags = setElsewhere<{ seal?: string; keyHost?: string }>()(
+    addFlags(command, settings, SEAL_FLAGS),
+  );
+  return addShareOption(withFlags).hook('preAction', (self) => {
+    if (self.opts().share !== undefined && settings.hasKeyHost(settingFlags(self)))
+      throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);
+  });
+});
+
+export const addShareOption = optionGroup((command) =>
+  command.option(
+    '--share <file>',
+    'a decrypted Shamir share, or a share holder’s key from age-keygen; repeat it for each share that the seal requires',
+    (file: string, files: readonly string[] = []) => [...files, file],
+  ),
+);
+
+/**
+ * Returns the given flags that are also server settings. It omits the `--objects` flags, because a restore
+ * interprets those itself.
+ */
+export const settingFlags = (command: CommandUnknownOpts): Flags =>
+  Object.fromEntries(Object.entries(givenFlags(command)).filter(([name]) => !name.startsWith('objects')));
+
+/** Returns the flags of this command that `lockholm serve` needs too, each after a space. */
+export function repeatedFlags(command: CommandUnknownOpts): string {
+  const given = givenFlags(command);
+  return command.options
+    .filter(
+      (option) =>
+        [...STORE_FLAGS, ...SEAL_FLAGS, ...BUCKET_FLAGS].includes(option.name()) &&
+        option.attributeName() in given,
+    )
+    .map((option) => ` ${option.long} ${quoteForShell(given[option.attributeName()] ?? '')}`)
+    .join('');
+}
+
+export const openClient = (
+  url: string,
+  command: CommandUnknownOpts,
+  settings: BackupSettings,
+): BucketClient => new BucketClient(settings.bucket(settingFlags(command), url));
+
+/**
+ * Opens an encrypted repository: a bucket, or a copy of a bucket in a folder. Returns undefined for an
+ * ordinary repository in a folder.
+ */
+export const openEncrypted = async (
+  repository: string,
+  command: CommandUnknownOpts,
+  settings: BackupSettings,
+): Promise<ObjectStore | undefined> =>
+  isBucketUrl(repository) ? openClient(repository, command, settings) : openCopyOfBucket(repository);
+
+/** Returns a function that reads the files of `--share`. */
+export const givenShares =
+  (command: CommandUnknownOpts): FindShares =>
+  async (state) => {
+    const shares: string[] = [];
+    for (const file of (command.opts() as OptionsOf<typeof addShareOption>).share ?? []) {
+      const text = await readText(file);
+      shares.push(...(text.startsWith('lockholm-share-') ? [text] : await decryptShares(file, text, state)));
+    }
+    return shares;
+  };
+
+/** Returns the cipher for a repository in a bucket. Its key comes from the seal or the key host. */
+export async function openCipher(
+  command: CommandUnknownOpts,
+  settings: BackupSettings,
+): Promise<RepositoryCipher> {
+  return new RepositoryCipher(await settings.key(settingFlags(command), givenShares(command)));
+}
+
+/**
+ * Rejects if the seal cannot decrypt the recovery point. Prints a warning if that could not be fully checked.
+ */
+export async function checkSeal(
+  command: CommandUnknownOpts,
+  settings: BackupSettings,
+  point: SealedPoint,
+): Promise<void> {
+  if ((await settings.requireSealOpens(settingFlags(command), point, givenShares(command))) === 'closed')
+    printNotice(
+      'No slot opened the seal, so only its generation was checked. For a full check, give --share, --seal-command or --seal-pkcs11.',
+    );
+}

@@ -1,0 +1,104 @@
+/**
+ * `lockholm backup drill`: runs a restore drill, and prints its result. The drill, in server/drill/, restores
+ * the backup into a temporary copy and checks that the data can be decrypted.
+ */
+import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { type Command, InvalidArgumentError } from 'commander';
+import { isoTime } from '../../../base/aws/operator-shapes.ts';
+import type { DrillCounts } from '../../../server/backup/drill-record.ts';
+import type { DrillOptions, DrillResult } from '../../../server/drill/contract.ts';
+import type { Flags } from '../../program/program.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { print, printFacts, printJson, quoteForShell } from '../../terminal/output.ts';
+import { parsePath } from '../../terminal/path-argument.ts';
+import { progressLine, readableSize } from '../../terminal/progress.ts';
+import {
+  addBucketOptions,
+  addSealOptions,
+  type BackupSettings,
+  givenShares,
+  settingFlags,
+} from './bucket.ts';
+
+export type RunDrill = (flags: Flags, options: DrillOptions) => Promise<DrillResult>;
+
+export function registerDrill(backup: Command, settings: BackupSettings, run: RunDrill): void {
+  const command = backup
+    .command('drill')
+    .summary('Run a restore drill to test the backup')
+    .description(
+      'Run a restore drill to test the backup. This restores the backup into a temporary copy, checks that its data can be decrypted, and removes the copy.',
+    )
+    .option('--data <folder>', 'the server’s data folder, where the result is recorded (LOCKHOLM_DATA)')
+    .option(
+      '--backup <repository>',
+      'the backup repository: a folder or s3://BUCKET/PREFIX (LOCKHOLM_BACKUP)',
+      parsePath,
+    )
+    .option(
+      '--scratch <folder>',
+      'the folder for the temporary copy (default: the data folder)',
+      toScratchFolder,
+    );
+  addSealOptions(addBucketOptions(command, settings), settings)
+    .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      '\nRun it as root or as the server’s user. To test the recovery copy of the seal, name it with --seal.',
+    )
+    .action(async ({ scratch, json }) => {
+      const line = progressLine();
+      const stopping = new AbortController();
+      for (const signal of ['SIGINT', 'SIGTERM'])
+        process.once(signal, () =>
+          stopping.abort(new Failure('The drill was stopped, and its copy removed.')),
+        );
+      const result = await run(settingFlags(command), {
+        scratch,
+        findShares: givenShares(command),
+        signal: stopping.signal,
+        progress: (step, bytes) => line.show(`${readableSize(bytes)} ${step}`),
+      }).finally(() => line.end());
+      (json ? showJson : showText)(result);
+      if (!result.passed) throw new Failure(`The drill failed. ${adviceFor(result)}`);
+    });
+}
+
+const adviceFor = ({ losses, damaged, repository }: DrillResult): string =>
+  losses > 0 || Object.keys(damaged).length > 0
+    ? `To see what is missing or damaged: lockholm backup verify ${quoteForShell(repository)}`
+    : 'The server has not backed up everything yet. Repeat the drill in a minute; lockholm status shows a lasting cause.';
+
+/** Parses `--scratch` into an absolute path. Throws InvalidArgumentError unless the folder exists. */
+export function toScratchFolder(given: string): string {
+  if (statSync(given, { throwIfNoEntry: false })?.isDirectory()) return resolve(given);
+  throw new InvalidArgumentError('Name a folder that exists.');
+}
+
+function showJson(result: DrillResult): void {
+  const { passed, restoredTo, losses, notBackedUp, read, bytes, damaged, unproved } = result;
+  printJson({
+    Passed: passed,
+    RestoredTo: isoTime(restoredTo),
+    Losses: losses,
+    Read: read,
+    Bytes: bytes,
+    Damaged: damaged,
+    NotBackedUp: notBackedUp,
+    Unproved: unproved,
+  });
+}
+
+function showText(result: DrillResult): void {
+  const { passed, restoredTo, losses, notBackedUp, read, bytes, damaged, unproved } = result;
+  const lines = (counts: DrillCounts['read']) => Object.entries(counts).map(([noun, n]) => `${noun}: ${n}`);
+  printFacts([
+    ['restored', `the state of ${isoTime(restoredTo)}`],
+    ['read', ...lines(read), `content: ${readableSize(bytes)}`],
+    ['not proved', ...lines(unproved)],
+    ['NOT BACKED UP', ...lines(notBackedUp)],
+    ['DAMAGED', ...lines({ ...damaged, ...(losses > 0 && { 'losses in the restore': losses }) })],
+  ]);
+  if (passed) print('The drill passed, and its copy is removed.');
+}

@@ -1,0 +1,171 @@
+/**
+ * `lockholm backup promote`: puts a restored server into production, and prints the steps that remain for its
+ * accounts and key stores. Other commands that restore a server print the same steps.
+ */
+import type { Command } from 'commander';
+import { printable } from '../../../base/text/printable.ts';
+import { restoreCommand } from '../../../keys/hsm/client/address.ts';
+import type { PendingRestore } from '../../../server/backup/restore/pending-restore.ts';
+import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
+import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
+import { callOperator } from '../../client/operator-client.ts';
+import { addServerOptions } from '../../program/program.ts';
+import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
+import { print, printJson, quoteForShell } from '../../terminal/output.ts';
+import {
+  describeSecuring,
+  findStepsTarget,
+  resumeCommand,
+  rotateStolenCommand,
+  type StepsTarget,
+} from '../account/recovery-steps.ts';
+import { describeUnfinishedRestore } from '../init/stolen/progress.ts';
+
+export function registerPromote(backup: Command): void {
+  const command = backup
+    .command('promote')
+    .summary('Promote a restored server to production')
+    .description(
+      'Promote a restored server to production. The server then starts its HSMs and writes to its backup repository.',
+    )
+    .option(
+      '--up-to-date',
+      'confirm that no key or permission was revoked after the recovery point, and resume all accounts',
+    )
+    .addHelpText(
+      'after',
+      '\nExit code 3: promoted, but a compromise is recorded, and some accounts must be secured before they can resume.',
+    );
+  addServerOptions(withRequestOptions(command)).action(
+    async ({ data, json, upToDate = false, ...options }) => {
+      if (await writeRequest(data, 'PromoteServer', { UpToDate: upToDate }, options)) return;
+      await showPromoted(await callOperator(data, 'PromoteServer', { UpToDate: upToDate }), data, json);
+    },
+  );
+}
+
+type Promoted = OperatorOutput<'PromoteServer'>;
+
+/** Sets the exit code of a promotion that has left accounts to be secured. */
+export function setPromotionExitCode({ UnsecuredAccounts }: Promoted): void {
+  if (UnsecuredAccounts.length > 0) process.exitCode = EXIT_INCOMPLETE;
+}
+
+/**
+ * Returns the lines that explain what to do with the accounts after a promotion.
+ *
+ * A backup from before a compromise has no record of that compromise. The server can refuse to resume the
+ * accounts only after the operator has recorded it, so these lines ask the operator to do that first.
+ */
+export function describeAccountSteps(
+  { SuspendedAccounts, UnsecuredAccounts, MayBeCompromised }: Promoted,
+  target: StepsTarget,
+): readonly string[] {
+  if (SuspendedAccounts.length === 0) return ['All accounts are resumed.'];
+  const recordCompromise = `  ${rotateStolenCommand(target)}`;
+  if (MayBeCompromised)
+    return [
+      'It was restored from an off-site copy. The accounts stay suspended, because an attacker may have their access keys.',
+      'If you are sure that there was no attacker, see docs/operations/backup-and-restore.md.',
+      'Otherwise record the compromise, and follow docs/operations/incident-response.md:',
+      recordCompromise,
+    ];
+  const unsecured = new Set(UnsecuredAccounts);
+  const others = SuspendedAccounts.filter((id) => !unsecured.has(id));
+  return [
+    ...(others.length === 0
+      ? []
+      : [
+          'Resuming an account makes its old access keys work again. If an attacker may have them, resume no account, and run:',
+          recordCompromise,
+          'Otherwise review and resume each account:',
+          ...others.map((id) => `  ${resumeCommand(id, target)}`),
+        ]),
+    ...(unsecured.size === 0
+      ? []
+      : ['A compromise is recorded, so the following accounts cannot be resumed yet.']),
+    ...describeSecuring(
+      UnsecuredAccounts.map((id) => ({ id, isSuspended: true })),
+      target,
+    ),
+  ];
+}
+
+/**
+ * Returns the steps that rotate a stolen seal. No account can be secured before the rotation, because the
+ * stolen seal could decrypt its new access key.
+ */
+const describeStolenSeal = async (target: StepsTarget, settingsFile: string | undefined) => [
+  'A compromise is recorded, and the stolen seal is still in use, so the accounts stay suspended.',
+  ...((await describeUnfinishedRestore(settingsFile)) ?? [
+    'Rotate the seal:',
+    `  ${rotateStolenCommand(target)}`,
+  ]),
+];
+
+/** Prints the result of a promotion, and what is left for the operator and the tenants to do. */
+export async function showPromoted(promoted: Promoted, data: string, json = false): Promise<void> {
+  setPromotionExitCode(promoted);
+  if (json) return printJson(promoted);
+  print(`This server continues from ${promoted.RestoredTo}.`);
+  const status = await callOperator(data, 'GetStatus', {});
+  const target = await findStepsTarget(data);
+  const isSealStolen = status.Theft !== undefined && status.Theft.Rotated === undefined;
+  // The owners of key stores cannot unlock them yet, because no access key works before the rotation.
+  if (isSealStolen) return print((await describeStolenSeal(target, status.SettingsFile)).join('\n'));
+  print(describeAccountSteps(promoted, target).join('\n'));
+  for (const line of describeLockedKeyStores(status)) print(line);
+}
+
+/** Returns the lines with which the owners of key stores unlock their restored HSMs, if any must. */
+export function describeLockedKeyStores({
+  HsmClusters,
+  KeyStores,
+}: OperatorOutput<'GetStatus'>): readonly string[] {
+  const waiting = HsmClusters.filter(
+    ({ ClusterId, Elsewhere, Start }) =>
+      !Elsewhere && Start === 'attended' && KeyStores.some((store) => store.ClusterId === ClusterId),
+  );
+  if (waiting.length === 0) return [];
+  return [
+    'The owner of each key store opens its HSMs on this machine, and adds its --profile:',
+    ...waiting.map(
+      ({ ClusterId, AccountId, Region }) => `  ${restoreCommand(ClusterId, Region)}  # account ${AccountId}`,
+    ),
+  ];
+}
+
+/**
+ * Advice on how to check that nothing was revoked after the restored time, which `--up-to-date` asserts. A
+ * recent recovery point does not prove that, because a revocation does not wait for a repository that is slow
+ * or unavailable.
+ */
+export const UP_TO_DATE_ADVICE = [
+  'To check, search the old server’s log from that time on: it must not contain "acknowledged without a backup".',
+  'If it does, or if the log is incomplete, leave out --up-to-date: see docs/operations/backup-and-restore.md.',
+  'After an intrusion, never use --up-to-date, because stolen access keys would work again: see docs/operations/incident-response.md.',
+];
+
+/**
+ * Returns the shell commands that promote a restored server. If the server has custodians, the commands write
+ * an approval request and have the custodians sign it.
+ *
+ * @param flags The flags that select the server, quoted for a shell, with a leading space.
+ * @param request The name of the request file, quoted for a shell.
+ */
+export function promotionCommands(
+  { newestPoint, custodians = [] }: PendingRestore,
+  flags: string,
+  request: string,
+): readonly string[] {
+  const promote = `lockholm backup promote${newestPoint === null ? '' : ' --up-to-date'}${flags}`;
+  // These names come from the backup, and have not been authenticated yet.
+  const [first, ...others] = custodians.map((name) => quoteForShell(printable(name)));
+  if (first === undefined) return [promote];
+  const approve = `lockholm custodians approve ${request} --key SSH-KEY`;
+  return [
+    `${promote} --request ${request} --by ${first} --reason 'Restore from the backup'  # or by ${others.join(', ')}`,
+    `${approve}  # the requester, and each approver but the last`,
+    `${approve} --run${flags}  # the last approver`,
+  ];
+}

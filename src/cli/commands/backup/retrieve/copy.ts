@@ -1,0 +1,96 @@
+/**
+ * Copies the object versions that plan.ts selects from the restored backup to the live server, using the
+ * copier of `lockholm migrate`. A version that cannot be restored is reported, and does not stop the others.
+ */
+import { HISTORY_PARAMETER, statedHeaders } from '../../../../base/aws/migration.ts';
+import type { Headers } from '../../migrate/objects/connection.ts';
+import { BucketCopy, isOvertaken } from '../../migrate/objects/copy.ts';
+import { addressOf } from '../../migrate/objects/details.ts';
+import { isTransient, reportError } from '../../migrate/objects/errors.ts';
+import { forEachPlan } from '../../migrate/objects/for-each-key.ts';
+import { listPair } from '../../migrate/objects/listing.ts';
+import { type ListedVersion, NULL_VERSION } from '../../migrate/objects/page.ts';
+import type { RetrievalJob } from './contract.ts';
+import { needsVersioning, originOf, planKey, planRetrieval, type RetrievalPlan, readsAlike } from './plan.ts';
+import { reportSkipped } from './problems.ts';
+
+/** The key history of a delete marker, which is empty because no KMS key has ever encrypted it. */
+const NO_HISTORY = { [statedHeaders.history]: Buffer.from('{"earlier":[]}').toString('base64') };
+
+/**
+ * Copies all selected objects. `token` is the result of RetrieveObjects. Reports problems and rejects in the
+ * same way as `copyBucket`.
+ */
+export async function copySelection(job: RetrievalJob, token: string): Promise<void> {
+  const copy = await BucketCopy.open(job).catch((error: unknown) => reportError(job, error));
+  if (copy === undefined) return;
+
+  const write: Write = async (plan, version, top) => {
+    const { key, there } = plan;
+    const history = version.size === undefined ? NO_HISTORY : await readHistory(job, key, version);
+    const described: Headers = { ...history, [statedHeaders.retrieval]: token };
+    const stated = {
+      [statedHeaders.retrieval]: token,
+      [statedHeaders.history]: described[statedHeaders.history] ?? '',
+      [statedHeaders.version]: encodeURIComponent(originOf(version)),
+      [statedHeaders.date]: new Date(version.date).toISOString(),
+      ...(top && { [statedHeaders.after]: `${top.id}:${Math.floor(top.date / 1000)}` }),
+      ...(version.exposures && { [statedHeaders.exposures]: version.exposures }),
+    };
+    const reply = await copy.copyVersion(
+      addressOf(key, version, version === there[0]),
+      version,
+      stated,
+      described,
+    );
+    const id = String(reply['x-amz-version-id'] ?? NULL_VERSION);
+    job.onCopied({ key, sourceVersion: version.id, version: id, bytes: version.size ?? 0 });
+    return { ...version, id, sourceName: originOf(version) };
+  };
+
+  await forEachPlan(job, planRetrieval(job), async (first) => {
+    for (let plan = first; ; ) {
+      if (!copy.keepsVersions && needsVersioning(plan, job.overwrites))
+        return reportSkipped(job, 'not-versioned', plan.key);
+      try {
+        return await copyKey(job, plan, write);
+      } catch (error) {
+        if (!isOvertaken(error)) throw error;
+        const next = planKey(await listPair(job, plan.key), job.overwrites);
+        if (next.here[0]?.id === plan.here[0]?.id && next.here[0]?.date === plan.here[0]?.date) throw error;
+        plan = next;
+      }
+    }
+  });
+}
+
+/**
+ * Writes a version above `top`, the newest version on the live server. Returns the new version as a listing
+ * would show it.
+ */
+type Write = (
+  plan: RetrievalPlan,
+  version: ListedVersion,
+  top: ListedVersion | undefined,
+) => Promise<ListedVersion>;
+
+async function copyKey(job: RetrievalJob, plan: RetrievalPlan, write: Write): Promise<void> {
+  const { key, there, here, pending, skipped } = plan;
+  let [top] = here;
+  for (const version of pending) {
+    if (version === there[0] && readsAlike(version, top)) continue;
+    try {
+      top = await write(plan, version, top);
+    } catch (error) {
+      // Stop at a conflict or an outage. The next attempt continues here, which keeps the versions in order.
+      if (isOvertaken(error) || isTransient(error)) throw error;
+      reportError(job, error, key);
+    }
+  }
+  if (skipped !== undefined) reportSkipped(job, skipped, key);
+}
+
+async function readHistory({ origin }: RetrievalJob, key: string, { id }: ListedVersion): Promise<Headers> {
+  const body = await origin.fetch({ method: 'GET', key, query: { [HISTORY_PARAMETER]: '', versionId: id } });
+  return JSON.parse(body.toString());
+}

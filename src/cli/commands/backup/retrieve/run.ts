@@ -1,0 +1,252 @@
+/**
+ * Runs `lockholm backup retrieve`: restores the selected objects into a temporary copy of the server, and
+ * copies them from there to the live server. See docs/internals/decisions/retrieval.md.
+ *
+ * Every check that can refuse the retrieval precedes the call of RetrieveObjects, because that call uses up
+ * the custodians' approval.
+ */
+
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { isoTime } from '../../../../base/aws/operator-shapes.ts';
+import { unfinishedBucketPath } from '../../../../base/files/data-files.ts';
+import { assertDefined } from '../../../../base/ids.ts';
+import { counted } from '../../../../base/text/counted.ts';
+import { shellCommand as sh } from '../../../../base/text/printable.ts';
+import type { RetrievalInput } from '../../../../server/backup/operations/retrieve-objects.ts';
+import type { BucketRow, LifecycleRule } from '../../../../server/services/s3/index.ts';
+import { parseSignedFile } from '../../../../verify/approvals/signed-file.ts';
+import { ApiClient } from '../../../client/api-client.ts';
+import { loadProfile } from '../../../client/api-profile.ts';
+import { readText } from '../../../client/approval-files.ts';
+import { writeRequest } from '../../../client/approval-request.ts';
+import { withTarget } from '../../../client/command-line.ts';
+import { callApproved, callOperator } from '../../../client/operator-client.ts';
+import { EXIT_INCOMPLETE, Failure } from '../../../terminal/failure.ts';
+import { printJson, printLines, printNotice } from '../../../terminal/output.ts';
+import { recordChange } from '../../../terminal/partial-changes.ts';
+import { progressLine, readableSize } from '../../../terminal/progress.ts';
+import type { CopyJob } from '../../migrate/contract.ts';
+import { withConnections } from '../../migrate/objects/connection.ts';
+import { Problems } from '../../migrate/problems.ts';
+import { type Destination as LiveServer, openDestination } from '../../migrate/sides.ts';
+import { problemLines } from '../../migrate/text.ts';
+import type { FindShares } from '../bucket.ts';
+import type { ObjectSelection, OpenRetrieval } from './contract.ts';
+import { copySelection } from './copy.ts';
+import { checkExpiry, createBucket, finishBucket, readRules } from './destination.ts';
+import type { RetrieveOptions } from './options.ts';
+import { inOwnWords } from './problems.ts';
+
+/** The result, as `--json` prints it. */
+interface Retrieved {
+  readonly Point: string;
+  /** The number of versions and delete markers that were written. */
+  readonly Versions: number;
+  readonly Bytes: number;
+  readonly CreatedBucket: boolean;
+  /** The policy that the bucket had, if the destination was created. */
+  readonly Policy: string | undefined;
+  /** When a lifecycle rule of the destination first expires a retrieved version, and the id of that rule. */
+  readonly Expires?: string;
+  readonly ExpiringRule?: string;
+}
+
+interface Run {
+  readonly input: RetrievalInput;
+  readonly options: RetrieveOptions;
+  readonly live: LiveServer;
+  /** The signed request, if the server has custodians. */
+  readonly approval: string | undefined;
+  readonly problems: Problems;
+  readonly signal: AbortSignal;
+  show(progress: string): void;
+}
+
+export async function retrieve(
+  { bucket, path }: ObjectSelection,
+  options: RetrieveOptions,
+  open: OpenRetrieval,
+  findShares: FindShares,
+): Promise<void> {
+  const live = await openDestination(options);
+  using _ = { [Symbol.dispose]: live.close };
+  const input = {
+    AccountId: live.identity.account,
+    Bucket: bucket,
+    Path: path,
+    Time: isoTime(options.at),
+    ToBucket: options.to ?? bucket,
+    Overwrite: options.overwrite === true,
+  };
+  if (await writeRequest(options.data, 'RetrieveObjects', input, options)) return;
+  const approval = await readApproval(input, options);
+  const stopping = new AbortController();
+  for (const name of ['SIGINT', 'SIGTERM'])
+    process.once(name, () =>
+      stopping.abort(
+        new Failure(
+          'The command was stopped, and its temporary copy was removed. To continue, run it again.',
+        ),
+      ),
+    );
+  const { signal } = stopping;
+  const { show, end } = progressLine();
+  const problems = new Problems();
+  const retrieved = await copyFromBackup(
+    { input, options, live, approval, problems, signal, show },
+    open,
+    findShares,
+  )
+    .catch((error: unknown) => Promise.reject(signal.aborted ? signal.reason : error))
+    .finally(end);
+  if (problems.isIncomplete) process.exitCode = EXIT_INCOMPLETE;
+  const Left = problems.groups.map((each) => ({
+    Cause: each.cause,
+    Count: each.count,
+    Objects: each.subjects,
+    Advice: each.advice,
+  }));
+  if (options.json) printJson({ ...retrieved, Left });
+  else printLines(resultLines(retrieved, input, problems));
+}
+
+/**
+ * Returns the signed request from `--approval`, or undefined if the server needs none. The server verifies
+ * the approval later. This early check only prevents a long restore from ending in a refusal.
+ */
+async function readApproval(
+  input: RetrievalInput,
+  { data, approval }: RetrieveOptions,
+): Promise<string | undefined> {
+  const { Custodians } = await callOperator(data, 'DescribeCustodians', {});
+  if (approval === undefined) {
+    if (Custodians === 'null') return undefined;
+    throw new Failure(
+      'One operator cannot do this alone. To ask the custodians, repeat the command with --request FILE --by YOUR-NAME --reason TEXT',
+    );
+  }
+  const file = parseSignedFile(await readText(approval));
+  if (!isDeepStrictEqual({ ...file.statement.input }, input))
+    throw new Failure(
+      'The request is for something else. Give the same arguments and account as with --request.',
+    );
+  return JSON.stringify(file);
+}
+
+async function copyFromBackup(run: Run, open: OpenRetrieval, findShares: FindShares): Promise<Retrieved> {
+  const { input, options, live, approval, signal, show } = run;
+  const profile = await loadProfile(options);
+  const target = { Bucket: input.ToBucket, ExpectedBucketOwner: input.AccountId };
+  let found: { readonly old: BucketRow; readonly rules: readonly LifecycleRule[] | undefined } | undefined;
+  async function checkBucket(old: BucketRow): Promise<void> {
+    if (old.account !== input.AccountId)
+      throw new Failure(
+        `At that time, ${input.Bucket} belonged to another account. Use a profile of ${old.account}.`,
+      );
+    found = { old, rules: await readRules(new ApiClient({ ...profile, region: old.region }), target) };
+  }
+  await using closing = new AsyncDisposableStack();
+  const { at, scratch } = options;
+  const progress = (step: string, bytes: number) => show(`${readableSize(bytes)} ${step}`);
+  const selection = { bucket: input.Bucket, path: input.Path };
+  const copy = await open({ ...selection, at, scratch, findShares, signal, progress, checkBucket }, closing);
+  for (const damage of copy.damage) printNotice(`The backup is damaged: ${damage}`);
+  const { old, rules } = assertDefined(found, 'bucket');
+  const totals = { Versions: 0, Bytes: 0 };
+  const job = jobOf(run, old.region, copy.socketPath, ({ bytes }) => {
+    totals.Bytes += bytes;
+    show(`${++totals.Versions} versions and ${readableSize(totals.Bytes)} retrieved`);
+  });
+  return await withConnections(job, async (connected) => {
+    const retrieval = { ...connected, overwrites: input.Overwrite };
+    const expiry = await checkExpiry(retrieval, rules ?? []);
+    const { Token } = await callApproved(options.data, 'RetrieveObjects', input, approval);
+    if (approval !== undefined)
+      recordChange('The custodians’ approval', 'is used up. Another run needs a new request.');
+    const unfinished = unfinishedBucketPath(options.data, input.ToBucket);
+    const s3 = live.s3(old.region);
+    if (rules === undefined) await createBucket(s3, target, old, unfinished);
+    const CreatedBucket = existsSync(unfinished);
+    const bucket = `The bucket ${input.ToBucket}`;
+    if (CreatedBucket)
+      recordChange(
+        bucket,
+        'was created, but may lack its default key and versioning. Run the command again before you write to it.',
+      );
+    const policy = { method: 'GET', query: { policy: '' } } as const;
+    const Policy = CreatedBucket && old.policy ? String(await connected.origin.fetch(policy)) : undefined;
+    if (CreatedBucket) await finishBucket(s3, target, old);
+    // Print the policy now, because a later run would find that the bucket exists, and would not print it.
+    if (Policy !== undefined) printNotice(policyNotice(input, Policy, options));
+    await rm(unfinished, { force: true });
+    recordChange(
+      bucket,
+      'may have only some of the versions, so an older version of an object may be current. Run the command again to continue.',
+    );
+    await copySelection(retrieval, Token);
+    const expires = expiry && { Expires: isoTime(expiry.at), ExpiringRule: expiry.rule };
+    return { Point: isoTime(copy.time), ...totals, CreatedBucket, Policy, ...expires };
+  });
+}
+
+function jobOf(
+  { input, live, problems, signal }: Run,
+  region: string,
+  socketPath: string,
+  onCopied: CopyJob['onCopied'],
+): CopyJob {
+  // The temporary copy does not check request signatures.
+  const credentials = async () => ({ accessKeyId: 'unused', secretAccessKey: 'unused' });
+  return {
+    from: { url: new URL('http://localhost'), socketPath, region, ca: undefined, credentials },
+    to: { ...live.endpoint, region },
+    bucket: input.Bucket,
+    toBucket: input.ToBucket,
+    toAccount: input.AccountId,
+    prefix: input.Path,
+    source: '',
+    isSourceLockholm: true,
+    keyFor: (arn) => arn,
+    lockholm: live.lockholm,
+    report: (problem) => problems.report(inOwnWords(problem)),
+    onCopied,
+    signal,
+  };
+}
+
+/**
+ * Returns a notice with the old bucket's policy. A policy contains its bucket's name, so the command that
+ * applies it is included only if the destination has the same name.
+ */
+function policyNotice(
+  { Bucket, ToBucket }: RetrievalInput,
+  policy: string,
+  options: RetrieveOptions,
+): string {
+  const warning = `${Bucket} had this policy. Neither its Allows nor its Denies are in force until you set it`;
+  if (ToBucket !== Bucket) return `${warning}:\n${policy}`;
+  const step = sh`aws s3api put-bucket-policy --bucket ${Bucket} --policy ${JSON.stringify(JSON.parse(policy))}`;
+  return `${warning}. Check that it is still right, and run:\n  ${withTarget(step, options)}`;
+}
+
+const resultLines = (
+  { Point, Versions, Bytes, CreatedBucket, Expires, ExpiringRule }: Retrieved,
+  { ToBucket }: RetrievalInput,
+  { groups, isIncomplete }: Problems,
+): readonly string[] => [
+  ...(CreatedBucket
+    ? [`Created ${ToBucket}, with the old versioning and default key, and no other setting.`]
+    : []),
+  `Recovered ${counted(Versions, 'version or delete marker', 'versions and delete markers')} (${readableSize(Bytes)}) into ${ToBucket}, from the recovery point of ${Point}.`,
+  ...(Expires === undefined
+    ? []
+    : [
+        `They keep their dates, so the lifecycle rule ${JSON.stringify(ExpiringRule)} expires the first of them at ${Expires}.`,
+      ]),
+  ...problemLines(groups),
+  ...(isIncomplete
+    ? ['', 'If the newest version of an object did not come back, an older one may be current.']
+    : []),
+];

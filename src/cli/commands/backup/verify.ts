@@ -1,0 +1,115 @@
+/**
+ * `lockholm backup verify`: checks every file of a backup against its hash, without a running server. An
+ * encrypted repository is also decrypted and authenticated if the user names the seal or the key host.
+ */
+import type { Command } from 'commander';
+import { isoTime } from '../../../base/aws/operator-shapes.ts';
+import { printable } from '../../../base/text/printable.ts';
+import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
+import { folderRepository } from '../../../server/backup/repository/folder.ts';
+import { isPulledRun, oldestTimeIn } from '../../../server/backup/repository/pulled.ts';
+import type { VerifyResult } from '../../../server/backup/verify.ts';
+import { verifyRepository, withProgress } from '../../../server/backup/verify.ts';
+import { verifyBucket, verifyCiphertext } from '../../../server/backup/verify-bucket.ts';
+import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
+import { printFacts, printJson, printNotice } from '../../terminal/output.ts';
+import { parsePath } from '../../terminal/path-argument.ts';
+import { progressLine, readableSize } from '../../terminal/progress.ts';
+import {
+  addBucketOptions,
+  addSealOptions,
+  type BackupSettings,
+  openCipher,
+  openEncrypted,
+} from './bucket.ts';
+
+export function registerVerify(backup: Command, settings: BackupSettings): void {
+  addSealOptions(addBucketOptions(backup.command('verify'), settings), settings)
+    .argument(
+      '<repository>',
+      'a folder with a backup repository or an on-demand backup, or s3://BUCKET/PREFIX',
+      parsePath,
+    )
+    .summary('Verify every file of a backup')
+    .description('Verify every file of a backup. This needs neither the server nor its seal.')
+    .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      '\nA backup in a bucket is encrypted. Without --seal or --key-host, damaged objects are detected, but missing ones are not.\n' +
+        'Exit codes: 1 a file is damaged or missing; 3 the server could not back up something.',
+    )
+    .action(async (folder, { json, seal, keyHost }, self) => {
+      const line = progressLine();
+      const progress = (bytes: number) => line.show(`${readableSize(bytes)} read`);
+      const client = await openEncrypted(folder, self, settings);
+      if (client && seal === undefined && keyHost === undefined)
+        return showCiphertext(
+          folder,
+          await verifyCiphertext(client, progress).finally(() => line.end()),
+          json,
+        );
+      const bucket = client && { client, cipher: await openCipher(self, settings) };
+      const checking = bucket
+        ? verifyBucket(bucket.client, bucket.cipher, progress)
+        : verifyFolder(folder, progress);
+      const { points, from, to, damage, losses, notices } = await checking.finally(() => line.end());
+      const oldest = isPulledRun(folder)
+        ? await oldestTimeIn(
+            bucket ? bucketRepository(bucket.client, bucket.cipher) : folderRepository(folder),
+          )
+        : undefined;
+      if (json)
+        printJson({
+          Points: points,
+          From: isoTime(from),
+          To: isoTime(to),
+          ...(oldest !== undefined && { OldestData: isoTime(oldest) }),
+          Damage: damage,
+          Losses: losses,
+          Notices: notices,
+        });
+      for (const notice of [...losses, ...notices]) printNotice(printable(notice));
+      refuseDamage(folder, damage);
+      if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+      if (!json)
+        printFacts([
+          ['points', `${points}, from ${isoTime(from)} to ${isoTime(to)}`],
+          ...(oldest === undefined ? [] : [['oldest data', isoTime(oldest)] as const]),
+          [
+            'undamaged',
+            'yes: every file matches its hash',
+            client
+              ? 'Every file was decrypted and is authentic.'
+              : 'In a folder, this command cannot detect forged files, even with a seal. The server checks for them at its first start after a restore.',
+          ],
+        ]);
+    });
+}
+
+function refuseDamage(backup: string, damage: readonly string[]): void {
+  if (damage.length === 0) return;
+  const advice =
+    'If its server is running, lockholm admin scrub repairs the files that the newest recovery point needs.\n' +
+    'Files that only earlier recovery points need stay damaged until those expire, or until lockholm backup prune --now erases all earlier recovery points.';
+  throw new Failure(`${[`backup ${backup} is damaged:`, ...damage].join('\n  ')}\n${advice}`);
+}
+
+function showCiphertext(
+  url: string,
+  { points, damage }: Pick<VerifyResult, 'points' | 'damage'>,
+  json = false,
+): void {
+  const limit =
+    'Add --seal or --key-host to find forged objects, and missing ones other than recovery points.';
+  if (json) printJson({ Points: points, Damage: damage, Losses: [], Notices: [limit] });
+  refuseDamage(url, damage);
+  if (!json)
+    printFacts([
+      ['points', String(points)],
+      ['ciphertext', 'every object matches its hash', limit],
+    ]);
+}
+
+function verifyFolder(folder: string, progress: (bytes: number) => void): Promise<VerifyResult> {
+  return verifyRepository(withProgress(folderRepository(folder), progress));
+}

@@ -1,0 +1,36 @@
+/** `lockholm console`: prints a single-use sign-in link for the web console. */
+
+import type { Command } from 'commander';
+import * as model from '../../base/aws/shapes/lockholm.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { ApiClient } from '../client/api-client.ts';
+import { addTaskOptions } from '../client/task.ts';
+import { Failure } from '../terminal/failure.ts';
+import { openBrowser, webAddress } from '../terminal/open-browser.ts';
+import { print, printJson, printNotice } from '../terminal/output.ts';
+
+export function registerConsole(program: Command): void {
+  const command = program
+    .command('console')
+    .summary('Open the web console')
+    .description('Print a sign-in link for the web console. The link works once, within five minutes.')
+    .option(
+      '--open',
+      'also open the link in a browser; other users of this machine can see the link until it is used',
+    );
+  addTaskOptions(command).action(async (options) => {
+    const api = await ApiClient.open(options);
+    const created = await api.call(model, 'CreateSignInLink', {});
+    const Url = webAddress(created.Url);
+    if (Url === undefined) throw new Failure('The server has returned an invalid link.');
+    const link = { ...created, Url };
+    if (options.open) openBrowser(link.Url);
+    if (options.json) return printJson({ ...link, Expiration: new Date(link.Expiration).toISOString() });
+    printNotice('This link signs in with your permissions. It works once, within five minutes:');
+    print(link.Url);
+    if (isLoopback(URL.parse(link.Url)?.hostname ?? '') && !isLoopback(api.endpoint.hostname))
+      printNotice(
+        'It opens only on the server’s machine, until the operator sets console-listen and console-url.',
+      );
+  });
+}

@@ -1,0 +1,111 @@
+/**
+ * `lockholm custodians run`: submits a request that the custodians have signed (multi-party approval), or a
+ * reviewer's signed finding, and shows the result.
+ */
+
+import type { Command } from 'commander';
+import { needsReview } from '../../../server/platform/service/custodians/actions.ts';
+import type { OperatorName, OperatorOutput } from '../../../server/platform/service/operator/api.ts';
+import { parseSignedFile, type SignedFile } from '../../../verify/approvals/signed-file.ts';
+import { readText } from '../../client/approval-files.ts';
+import { howToRun } from '../../client/approval-request.ts';
+import { callUnchecked } from '../../client/operator-client.ts';
+import { addServerOptions, type ServerOptions } from '../../program/program.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { print, printFacts, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
+import { parsePath } from '../../terminal/path-argument.ts';
+import { fetchJoinCode } from '../account/join-code.ts';
+import { showPromoted } from '../backup/promote.ts';
+import { HSM_HOST_GIVEN_UP, VOLUME_HOST_GIVEN_UP } from '../machine/mark-lost.ts';
+import { collectArchive } from '../orders/archive.ts';
+import { followRotation } from '../seal/rotate.ts';
+import { showChanged } from '../seal/show.ts';
+import { submitFinding } from './review.ts';
+
+/** Shows an operation's result. `path` is the request's file or `-`, and `input` is the operation's input. */
+type FollowUp<Output> = (output: Output, data: string, path: string, input: object) => Promise<void> | void;
+
+type FollowUps = { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Name>> };
+
+const showCredentials: FollowUp<OperatorOutput<'CreateAccount' | 'CreateAccessKey'>> = async (
+  { AccountId = '', EncryptedCredentials },
+  data,
+) => {
+  print(String(EncryptedCredentials).trimEnd());
+  const { Code } = await fetchJoinCode(data, AccountId);
+  printNotice(
+    `Give the output as a file to the owner, who runs: lockholm login FILE --code CODE\n` +
+      `The code is ${Code}. The owner must get it from a custodian other than the requester.\n` +
+      `Each custodian can look it up: lockholm account join-code ${AccountId}`,
+  );
+};
+
+const showMembers: FollowUp<object> = (output) =>
+  printFacts(
+    Object.entries(output).map(([name, value]) => [
+      name,
+      typeof value === 'string' ? value : JSON.stringify(value),
+    ]),
+  );
+
+/** The operations whose results need more than a plain list of fields. */
+const followUps: FollowUps = {
+  CreateAccount: showCredentials,
+  CreateAccessKey: showCredentials,
+  ApproveSettings: () =>
+    print('Settings that can be reloaded are in force. Restart the server for the others.'),
+  ProduceOrder: ({ OrderId }, data, path) => collectArchive(data, OrderId, path),
+  GiveUpHsmHost: () => print(HSM_HOST_GIVEN_UP),
+  GiveUpVolumeHost: () => print(VOLUME_HOST_GIVEN_UP),
+  PromoteServer: (promoted, data) => showPromoted(promoted, data),
+  PutRules: () => print('The rules are in force.'),
+  AddSealSlot: (state) => showChanged(state),
+  RemoveSealSlot: (state) => showChanged(state),
+  RotateSeal: (state, data, _path, input) => followRotation(state, data, input),
+};
+
+/** With `--json`, these operations still need their exit codes. */
+const jsonFollowUps: FollowUps = {
+  PromoteServer: (promoted, data) => showPromoted(promoted, data, true),
+  RotateSeal: (state, data, _path, input) => followRotation(state, data, input, true),
+};
+
+const ROTATE_NEXT =
+  'With the present seal, a backup from before today starts without custodians. Replace the seal next, which needs the ' +
+  'action "seal" in the rules:\n  lockholm seal rotate --request FILE --by YOUR-NAME --reason TEXT';
+
+export function registerRun(program: Command): void {
+  const command = program
+    .command('run')
+    .description('Run an approved request, or record a signed finding')
+    .argument('<file>', 'the signed request or finding, or - for standard input', parsePath);
+  addServerOptions(command).action(async (path, options) =>
+    runSigned(parseSignedFile(await readText(path)), path, options),
+  );
+}
+
+/** Sends the request or finding from the file `path` to the server, and shows the result. */
+export async function runSigned(
+  file: SignedFile,
+  path: string,
+  { data, json }: ServerOptions,
+): Promise<void> {
+  if (file.finding !== undefined) return submitFinding(data, file, json);
+  const { id, operation, input } = file.statement;
+  if (operation === 'RetrieveObjects')
+    throw new Failure(`Nothing was done. To run this request, ${howToRun(operation, quoteForShell(path))}.`);
+  // The file names the operation, so the compiler cannot relate the output to its follow-up.
+  const followUp = ((json ? jsonFollowUps : followUps) as Readonly<Record<string, FollowUp<object>>>)[
+    operation
+  ];
+  const output = await callUnchecked<object>(data, operation, { ...input, Approval: JSON.stringify(file) });
+  try {
+    if (followUp !== undefined) await followUp(output, data, path, input);
+    else if (json) printJson(output);
+    else await showMembers(output, data, path, input);
+    if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
+  } finally {
+    if (needsReview(file))
+      printNotice(`The action stays open until it is reviewed: lockholm custodians review ${id}`);
+  }
+}

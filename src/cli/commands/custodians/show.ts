@@ -1,0 +1,32 @@
+/** `lockholm custodians show`: prints the server's rules for multi-party approval. */
+
+import type { Command } from 'commander';
+import { isoTime } from '../../../base/aws/operator-shapes.ts';
+import { rulesInWords, settingsInWords } from '../../../server/operator/custodians/words.ts';
+import { needsReview } from '../../../server/platform/service/custodians/actions.ts';
+import { fetchCustodians } from '../../client/approval-request.ts';
+import { addServerOptions } from '../../program/program.ts';
+import { print, printFacts, printJson } from '../../terminal/output.ts';
+
+export function registerShow(custodians: Command): void {
+  const command = custodians
+    .command('show')
+    .summary('Show the current approval rules')
+    .description('Show the current approval rules. With --json, the output is a valid rules file.');
+  addServerOptions(command).action(async ({ data, json }) => {
+    const found = await fetchCustodians(data);
+    if (json) return printJson(found?.rules ?? null);
+    if (found === null) return print('This server has no custodians: each operator acts alone.');
+    printFacts([
+      ['Server', found.server],
+      ['Log', found.log],
+      ['Since', isoTime(found.established)],
+      ['Rules', ...rulesInWords(found.rules)],
+      ['Settings', ...settingsInWords(found.settings)],
+      [
+        'Actions',
+        `${found.actions.length} approved, ${found.actions.filter(needsReview).length} awaiting review`,
+      ],
+    ]);
+  });
+}

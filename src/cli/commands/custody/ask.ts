@@ -1,0 +1,128 @@
+/**
+ * `lockholm custody ask`: reports whether one person or organization can read one resource, how, and what
+ * would prevent it.
+ */
+
+import { type Command, Option } from 'commander';
+import {
+  type AskCustodyResponse,
+  type ExplainCustodyResponse,
+  whatIfValues,
+} from '../../../base/aws/shapes/lockholm.ts';
+import { printable } from '../../../base/text/printable.ts';
+import { answerParagraphs, assumptions, levelStyles } from '../../../custody/levels.ts';
+import { stepLines } from '../../../server/custody/words/proof-steps.ts';
+import { withTarget } from '../../client/command-line.ts';
+import { addCustodyOptions, callCustody } from '../../client/custody-connection.ts';
+import { namesOf, type OptionsOf } from '../../terminal/options.ts';
+import { printJson, printLines, printNotice } from '../../terminal/output.ts';
+import { paragraph } from '../../terminal/text-layout.ts';
+import { pathBlocks, questionLine } from './paths-text.ts';
+
+const MAX_WIDTH = 80;
+const QUESTIONS = { material: 'M', use: 'U', plaintext: 'P', M: 'M', U: 'U', P: 'P' } as const;
+
+const defineCommand = (custody: Command) =>
+  addCustodyOptions(
+    custody
+      .command('ask')
+      .argument(
+        '<who>',
+        'who to ask about: provider (the hosting provider), intruder (an attacker with root), thief (of the server), strangers (external principals), a government such as "US government", a declared name, an account, user/NAME or role/NAME',
+      )
+      .argument(
+        '<what>',
+        'a key, bucket, object, volume, snapshot or HSM cluster, or an encryption option from custody compare',
+      )
+      .summary('Check whether a person or organization can read a resource')
+      .description(
+        'Check whether a person or organization can read a resource. The output gives the answer, the access path, who would notice the access, and a recommended next step.',
+      )
+      .option('--steps', 'also print the commands for the next step')
+      .option('--why', 'also print every access path, with the facts and assumptions behind each step')
+      .addOption(
+        new Option(
+          '--question <question>',
+          'like --why, but for this question instead of the one with the easiest path',
+        )
+          .choices(namesOf(QUESTIONS))
+          .implies({ why: true })
+          .conflicts('whatIf'),
+      )
+      .addOption(
+        new Option(
+          '--what-if <change...>',
+          'answer for a hypothetical change: a new key in HSMs on another machine, a disconnected key store, or an export to KMS',
+        ).choices(whatIfValues),
+      )
+      .addHelpText(
+        'after',
+        '\nExit codes: 0 no, or only through others; 3 yes; 4 not known; 1 and 2 the question could not be answered.',
+      ),
+  );
+
+type AskOptions = OptionsOf<typeof defineCommand>;
+
+export function registerAsk(custody: Command): void {
+  defineCommand(custody).action(async (Who, Subject, options) => {
+    const found = await callCustody(options, 'AskCustody', { Who, Subject, WhatIf: options.whatIf });
+    const Question = options.question && QUESTIONS[options.question];
+    // The server can list all access paths only for the current state. A `--what-if` answer has a single
+    // proof.
+    const Explanation =
+      options.why && !options.whatIf
+        ? await callCustody(options, 'ExplainCustody', { Subject, Actor: Who, Question })
+        : undefined;
+    if (options.json) printJson({ ...found, Explanation });
+    else {
+      for (const warning of found.Warnings) printNotice(`WARNING: ${printable(warning)}`);
+      printLines(linesOf(Who, found, Explanation, options));
+    }
+    process.exitCode = levelStyles[found.Level].exitCode;
+  });
+}
+
+function linesOf(
+  who: string,
+  found: AskCustodyResponse,
+  paths: ExplainCustodyResponse | undefined,
+  options: AskOptions,
+): readonly string[] {
+  const { Steps, Proof, Notes } = found;
+  // A pipe gets each paragraph on one line, so that scripts can search it.
+  const { columns } = process.stdout;
+  const wrap = (text: string) => (columns ? paragraph(text, Math.min(columns, MAX_WIDTH)) : [text]);
+  const blocks = [
+    ...paragraphsOf(found, options).map(wrap),
+    options.steps ? Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`) : [],
+    paths && options.question ? wrap(questionLine(paths, `${who}, ${options.question}`)) : [],
+    ...(paths ? pathBlocks(paths) : [options.why ? stepLines(Proof) : []]),
+    options.why ? [...Notes, ...assumptions].flatMap(wrap) : [],
+  ];
+  return blocks
+    .filter((lines) => lines.length > 0)
+    .flatMap((lines, index) => (index === 0 ? lines : ['', ...lines]));
+}
+
+/**
+ * Returns the paragraphs of an answer, with the verdict first. A `--what-if` answer has a next step only with
+ * `--steps`.
+ */
+function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions): readonly string[] {
+  const { Answer, Because, Noticed, Supposed, Caveats } = found;
+  const supposed = Supposed.length > 0 ? [`What if: ${Supposed.join(' ')}`] : [];
+  const next = whatIf && !steps ? [] : nextParagraphs(found, steps ? '' : 'For the commands, add --steps.');
+  return [`${Answer}. ${Because} ${Noticed}`.trim(), ...supposed, ...Caveats, ...next];
+}
+
+/**
+ * Returns what the answer assumes about the set-up, and its next step. `hint` follows a step that has
+ * commands.
+ */
+export function nextParagraphs(found: AskCustodyResponse, hint: string): readonly string[] {
+  const { Answer, Because, Noticed, Assumed, Next, After } = found;
+  const leadIn = Assumed ? 'If the assumption is correct,' : undefined;
+  const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer, leadIn);
+  const step = After ? `${next} ${hint}`.trim() : next;
+  return [Assumed, step].filter((text) => text !== undefined);
+}

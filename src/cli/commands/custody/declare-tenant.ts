@@ -1,0 +1,79 @@
+/**
+ * `lockholm custody declare` for a tenant, who can declare only the account's jurisdiction and the hosting
+ * provider of its own HSM machines.
+ */
+
+import * as model from '../../../base/aws/shapes/lockholm.ts';
+import { OWN_HARDWARE } from '../../../custody/laws.ts';
+import { ApiClient } from '../../client/api-client.ts';
+import type { TaskOptions } from '../../client/task.ts';
+import { type Answers, answered, lawsIn } from '../../setup/declared-answers.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { print, printJson } from '../../terminal/output.ts';
+import { recordChange } from '../../terminal/partial-changes.ts';
+import { ask, type Terminal } from '../../terminal/prompt.ts';
+
+type Options = Answers & TaskOptions & { readonly machine: string | undefined };
+
+const FOR_TENANTS: readonly (keyof Answers)[] = ['law', 'provider', 'providerLaw'];
+
+/**
+ * Parses `--provider` and `--provider-law`, or returns undefined without a provider. Throws Failure if they
+ * are invalid.
+ */
+export function providerIn({ provider, providerLaw }: Pick<Answers, 'provider' | 'providerLaw'>) {
+  const Provider = String(provider ?? '').trim();
+  const Laws = lawsIn(String(providerLaw ?? ''));
+  if (Laws.length > 0 && ['', OWN_HARDWARE].includes(Provider))
+    throw new Failure('--provider-law needs --provider with a name.', EXIT_USAGE);
+  return Provider === '' ? undefined : { Provider, Laws };
+}
+
+export async function declareAsTenant(options: Options, on: Terminal): Promise<void> {
+  const laws = [options.law ?? []].flat().join();
+  if (answered(options).some((name) => !FOR_TENANTS.includes(name)) || laws.includes('='))
+    throw new Failure(
+      'A tenant can declare its own jurisdiction with --law, and the hosting provider of its HSM machine with --provider. Ask the operator to declare the rest.',
+      EXIT_USAGE,
+    );
+  const api = await ApiClient.open(options);
+  const provider = providerIn(options);
+  const machine = provider && (await findMachine(api, options.machine));
+  const isAsking = answered(options).length === 0 && on.input.isTTY && !options.json;
+  const Laws = lawsIn(
+    isAsking ? await ask('Which jurisdiction are you subject to? For example DE, or US,DE: ', '', on) : laws,
+  );
+  const account =
+    Laws.length > 0
+      ? await api.call(model, 'PutAccountLaw', { Laws })
+      : provider === undefined && (await api.call(model, 'GetAccountLaw', {}));
+  if (Laws.length > 0) recordChange('The account’s jurisdiction', `is declared as ${Laws.join(', ')}.`);
+  if (provider && machine)
+    await api.call(model, 'DeclareHsmMachine', { MachineId: machine.MachineId, ...provider });
+  if (options.json) return printJson({ ...account, ...(machine && { MachineId: machine.MachineId }) });
+  if (account)
+    print(
+      account.Laws.length === 0
+        ? 'The account has declared no jurisdiction.'
+        : `The account is under the law of ${account.Laws.join(', ')}.`,
+    );
+  if (provider && machine)
+    print(
+      `The HSM machine ${machine.Address} is ${provider.Provider === OWN_HARDWARE ? 'your own' : `rented from ${provider.Provider}`}.`,
+    );
+}
+
+/** Finds one of the account's HSM machines by address or id. Without a name, there must be exactly one. */
+async function findMachine(api: ApiClient, name: string | undefined): Promise<model.HsmMachine> {
+  const { Machines } = await api.call(model, 'ListHsmMachines', {});
+  const [found, ...others] = Machines.filter(
+    ({ Address, MachineId }) => name === undefined || name === Address || name === MachineId,
+  );
+  if (found !== undefined && others.length === 0) return found;
+  throw new Failure(
+    Machines.length === 0
+      ? 'The account has no HSM machine, and only the operator can declare whose the server’s machine is.'
+      : `Name one of your HSM machines with --machine: ${Machines.map((each) => `${each.MachineId} (${each.Address})`).join(', ')}`,
+    EXIT_USAGE,
+  );
+}

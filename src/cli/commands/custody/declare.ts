@@ -1,0 +1,283 @@
+/**
+ * `lockholm custody declare`: records the facts that the custody report needs but the server cannot detect,
+ * such as who hosts and administers the machine, and in which jurisdiction. The operator's answers are
+ * written to the configuration file, and a tenant's are sent to the API.
+ */
+
+import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { basename, resolve } from 'node:path';
+import { type Command, Option } from 'commander';
+import { parse } from 'yaml';
+import { FIRST_ACCOUNT } from '../../../base/ids.ts';
+import { processUser } from '../../../base/processes/process-user.ts';
+import { OPERATOR } from '../../../custody/facts.ts';
+import { OWN_HARDWARE } from '../../../custody/laws.ts';
+import { machineKinds } from '../../../server/platform/machines/kinds.ts';
+import { loadSettings } from '../../../server/settings/settings.ts';
+import { writtenRows } from '../../../server/settings/table.ts';
+import { addProfileOptions } from '../../client/api-profile.ts';
+import { isTenant } from '../../client/custody-connection.ts';
+import { askServer, OperatorFailure } from '../../client/operator-client.ts';
+import { DeclarationsFile } from '../../installation/declarations-file.ts';
+import {
+  asUsageError,
+  DEFAULT_FILE,
+  findSettingsFile,
+  isSameFile,
+} from '../../installation/settings-file.ts';
+import { kindOfFile } from '../../installation/this-machine.ts';
+import { addServerOptions } from '../../program/program.ts';
+import {
+  type Answers,
+  answered,
+  companiesOn,
+  declareAnswers,
+  IN_MACHINE,
+  lawsOf,
+  listOf,
+  partiesOn,
+} from '../../setup/declared-answers.ts';
+import { DeclaredNames, OURSELVES, UnknownParty } from '../../setup/declared-names.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { print, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
+import { recordChange } from '../../terminal/partial-changes.ts';
+import { ask, requireTerminal, type Terminal, terminal } from '../../terminal/prompt.ts';
+import { declareAsTenant } from './declare-tenant.ts';
+
+const repeated = (value: string, before: readonly string[] = []) => [...before, value];
+
+const defineCommand = (custody: Command) =>
+  addServerOptions(
+    addProfileOptions(
+      custody
+        .command('declare')
+        .summary('Declare who operates and hosts the server, and in which jurisdictions')
+        .description(
+          'Declare who operates and hosts the server, and in which jurisdictions. The custody report relies on these facts, because the server cannot detect them.',
+        )
+        .option(
+          '--law <laws>',
+          'your jurisdiction, such as DE; or NAME=JURISDICTION for another person or company',
+          repeated,
+        )
+        .option('--provider <name>', `the hosting provider of the machine, or ${OWN_HARDWARE} if you own it`)
+        .option('--provider-law <laws>', 'the hosting provider’s jurisdiction, such as US')
+        .option(
+          '--machine <name>',
+          'the machine that these facts describe (default: the server, or a tenant’s only machine)',
+        )
+        .addOption(new Option('--host <name>').hideHelp())
+        .optionsGroup('For the operator only:')
+        .option(
+          '--self-hosted <yes|no>',
+          'whether the first account belongs to the operator; or a list of the accounts that do',
+        )
+        .option(
+          '--issuer <url=name>',
+          `who operates an identity provider: a company, an account, or ${OURSELVES}`,
+          repeated,
+        )
+        .option('--root <names>', 'who has root access to the machine: names of your staff, or accounts')
+        .option(
+          '--seal <name>',
+          `who removed the seal from the machine, or ${IN_MACHINE} if it stays in the machine`,
+        )
+        .option(
+          '--seal-service <yes|no>',
+          'whether the seal command depends on another machine that would refuse a stolen server',
+        )
+        .option('--role <name=role>', 'assign a role to a person or company, such as Ann=staff', repeated)
+        .option('--confined <names>', `the staff who can run only the lockholm command, or ${OWN_HARDWARE}`)
+        .option('--keeper <secret=names>', 'who holds a secret, such as seal=Ann', repeated)
+        .option('--releases <names>', 'who chooses the releases that you install')
+        .option(
+          '--tls-proxy <yes|no>',
+          'whether a proxy on the machine terminates TLS for all external requests',
+        )
+        .option('--only-copy <key=name>', 'who has the only copy of a key outside the server', repeated)
+        .option('--strong <secret>', 'declare that this PIN or passphrase cannot be guessed', repeated)
+        .option(
+          '--hardware <device=names>',
+          'declare that a PKCS#11 token is a hardware HSM whose PIN cannot extract a key or create a backup, and name who holds or can create its backups; or no',
+          repeated,
+        )
+        .option('--database-days <days>', 'how many days PostgreSQL and its backups keep a deleted row')
+        .option(
+          '--pulled-copy <names>',
+          `who holds the pull-based off-site backup, such as ${OURSELVES}; or ${OWN_HARDWARE} after all its runs are erased`,
+        )
+        .option(
+          '--pulled-since <time>',
+          'the time of the oldest data in any run of the off-site backup, as printed by backup verify',
+        )
+        .addOption(
+          new Option('--by <name>', 'who makes this declaration').default(processUser(), 'your user name'),
+        )
+        .optionsGroup('Options:')
+        .addHelpText(
+          'after',
+          '\nWithout options, the command prompts for the facts. Other declarations are kept. As a tenant, add --profile.',
+        ),
+    ),
+  );
+
+/** `--host` is the name that `--machine` had in 0.3. */
+type Given = OptionsOf<typeof defineCommand, keyof Answers>;
+
+/** This command finds the data folder itself. */
+type Options = Answers & Omit<Given, 'data' | keyof Answers> & Partial<Pick<Given, 'data'>>;
+
+export function registerDeclare(custody: Command): void {
+  defineCommand(custody).action((options) => declare(options, process.env));
+}
+
+/** Declares as a tenant if the options or the environment select a profile, and otherwise as the operator. */
+export async function declare(
+  options: Options,
+  env: Readonly<NodeJS.ProcessEnv>,
+  on: Terminal = terminal,
+): Promise<void> {
+  // Ignore the configuration file of a tenant's HSM host, because no server reads facts from it.
+  const kind = kindOfFile(options.config);
+  const config = kind && machineKinds[kind].owner === 'tenant' ? undefined : options.config;
+  const named = findSettingsFile(config, env);
+  const file = named === undefined ? undefined : await DeclarationsFile.open(resolve(named));
+  const { LOCKHOLM_CONFIG: _, ...others } = env;
+  const flags = { config: file?.isNew ? undefined : named, data: options.data };
+  const { data } = asUsageError(() => loadSettings({ flags, env: others, cwd: process.cwd() }));
+  const machine = options.machine ?? options.host;
+  // With `--config`, act as the operator even without a data folder, because the server may not have started
+  // yet.
+  const isForNewServer = config !== undefined && !options.profile && !options.endpointUrl;
+  if (!isForNewServer && isTenant({ ...options, data }))
+    return declareAsTenant({ ...options, data, machine }, on);
+  if (env.LOCKHOLM_FACTS !== undefined)
+    throw new Failure(
+      'LOCKHOLM_FACTS is set, and overrides the configuration file: unset it first.',
+      EXIT_USAGE,
+    );
+  const target = file ?? (await DeclarationsFile.open(await settingsFileOf(data)));
+  await declareAsOperator({ ...options, data, machine: machine ?? hostname() }, target, on);
+}
+
+/** Writes the answers to the configuration file as facts, and applies them to the server if it is running. */
+async function declareAsOperator(
+  options: Options & { readonly data: string; readonly machine: string },
+  file: DeclarationsFile,
+  on: Terminal,
+): Promise<void> {
+  const { data, machine: host, by } = options;
+  const answers = answered(options).length > 0 ? options : await promptForAnswers(file, host, on);
+  const known = await DeclaredNames.open(data);
+  const about = { host, known, by, at: new Date().toISOString().slice(0, 10) };
+  try {
+    declareAnswers(file, answers, about);
+  } catch (error) {
+    const all = error instanceof UnknownParty ? await known.withReported(data) : undefined;
+    if (all === undefined) throw error;
+    declareAnswers(file, answers, { ...about, known: all });
+  }
+  await file.write();
+  recordChange(`The file ${file.path}`, 'has your answers. To apply them: lockholm admin reload');
+  const obstacle = await applyToServer(file.path, data);
+  if (options.json) printJson(file.facts);
+  else print(`Your answers are saved in ${file.path}.${obstacle ? '' : ' They are in force.'}`);
+  for (const name of listOf(String(answers.root ?? '')).filter((each) => known.isTenant(each, file.facts)))
+    printNotice(`${name} administers ${host} as a tenant, and not for the operator.`);
+  if ((answers.law || answers.provider) && !answers.selfHosted && ownAccounts(file).length === 0)
+    printNotice(
+      'All accounts count as your customers’, so the answers call you "the provider". ' +
+        'If the first account is your own, repeat this with --self-hosted yes.',
+    );
+  if (obstacle) printNotice(obstacle);
+}
+
+const ownAccounts = ({ facts }: Pick<DeclarationsFile, 'facts'>): readonly string[] =>
+  facts.flatMap(({ fact, account }) => (fact === 'selfhosted' ? (account ?? []) : []));
+
+/**
+ * Returns the configuration file that the server on `data` reads, or would read if the file existed. The
+ * server's working directory may differ from this command's.
+ */
+async function settingsFileOf(data: string): Promise<string> {
+  const running = await askServer(data, 'GetStatus', {});
+  if (running === undefined) return resolve(DEFAULT_FILE);
+  if (running.SettingsFile === undefined)
+    throw new Failure(
+      'The server runs an earlier release. Name its configuration file with --config.',
+      EXIT_USAGE,
+    );
+  if (basename(running.SettingsFile) === DEFAULT_FILE || isSettingsFile(running.SettingsFile))
+    return running.SettingsFile;
+  throw new Failure(
+    `The server reports that it reads ${running.SettingsFile}. If that is its configuration file, name it with --config.`,
+    EXIT_USAGE,
+  );
+}
+
+/**
+ * Whether a file looks like a Lockholm configuration. The path comes from the API process, which must not be
+ * able to make root rewrite another program's file.
+ */
+function isSettingsFile(config: string): boolean {
+  if (!/\.ya?ml$/.test(config)) return false;
+  try {
+    const keys = Object.keys(parse(readFileSync(config, 'utf8')) ?? {});
+    return keys.every((key) => writtenRows.some((row) => row.key === key));
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Reloads the settings of the server on `data`. Returns why the facts in `path` may not be in force, if so.
+ */
+async function applyToServer(path: string, data: string): Promise<string | undefined> {
+  const config = `--config ${quoteForShell(path)}`;
+  try {
+    const reloaded = await askServer(data, 'ReloadSettings', {});
+    if (reloaded === undefined)
+      return `They are not in force yet: no server answers on ${data}. Start it with ${config}, or run: lockholm admin reload --data FOLDER ${config}`;
+    if (await isSameFile(path, reloaded.SettingsFile)) return undefined;
+    return `They are not in force yet: the server reads ${reloaded.SettingsFile || 'no configuration file'}. Restart it with ${config}`;
+  } catch (error) {
+    if (error instanceof OperatorFailure) return `They may not be in force yet. ${error.message}`;
+    throw error;
+  }
+}
+
+/** Asks the questions that decide most answers. An empty answer keeps the current declaration. */
+async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: Terminal): Promise<Answers> {
+  const instead = 'There is no terminal to prompt on: give the answers as options (--help).';
+  const question = async (text: string, now: readonly string[]) =>
+    (await ask(`${text}${now.length === 0 ? '' : ` [${now.join(', ')}]`}: `, instead, on)).trim();
+  requireTerminal(on.input, instead);
+  on.output.write('Press Enter to keep the current answer.\n');
+  const own = ownAccounts({ facts });
+  const selfHosted = await question(
+    'Is the first account for your own data, and not a customer’s? yes or no',
+    own.join() === FIRST_ACCOUNT ? ['yes'] : own,
+  );
+  const law = await question(
+    'Which jurisdiction are you subject to? For example DE, or US,DE',
+    lawsOf(OPERATOR, facts),
+  );
+  const companies = companiesOn({ facts, host });
+  const isOwn = companies.length === 0 && partiesOn('provider', { facts, host }).length > 0;
+  const provider = await question(
+    `Who is the hosting provider of this machine, ${host}? A name, or ${OWN_HARDWARE} if it is your own`,
+    isOwn ? [OWN_HARDWARE] : companies,
+  );
+  const company = provider || companies[0] || OWN_HARDWARE;
+  const providerLaw =
+    company === OWN_HARDWARE
+      ? ''
+      : await question(`Which jurisdiction is ${company} subject to?`, lawsOf(company, facts));
+  const root = await question(
+    'Who administers the machine? Names, separated by commas',
+    partiesOn('root', { facts, host }),
+  );
+  return { selfHosted, law, provider, providerLaw, root };
+}

@@ -1,0 +1,42 @@
+/** Formats the overview of a custody report that covers several subjects (keys, buckets and clusters). */
+
+import type { SubjectReport } from '../../../server/custody/model/report.ts';
+import { findingsOf } from '../../../server/custody/report/findings.ts';
+import {
+  assumptionNotes,
+  COST_HEAD,
+  costSentence,
+  overviewOf,
+} from '../../../server/custody/report/overview.ts';
+import { shortName } from '../../../server/custody/report/words.ts';
+import { namesOf } from '../../../server/custody/words/party-names.ts';
+import { paragraph, section, splitTable, textTable } from '../../terminal/text-layout.ts';
+
+/** Returns the findings and a table of who has access. A table that is too wide is split into several. */
+export function overviewText(subjects: readonly SubjectReport[], width: number): readonly string[] {
+  const { columns, rows } = overviewOf(subjects);
+  const cells = [
+    ['', ...columns, COST_HEAD],
+    ...rows.map(({ answers, cost }, i) => [
+      `[${i + 1}]`,
+      ...answers.map((answer) => answer?.answer ?? '-'),
+      cost,
+    ]),
+  ];
+  return [
+    ...section(
+      'FINDINGS',
+      findingsOf(subjects).map(({ title, text }, i) => `${i + 1}. ${title}: ${text}`),
+      width,
+    ),
+    ...paragraph(costSentence(subjects), width),
+    '',
+    ...section(
+      'WHO CAN READ IT WITHOUT YOUR COOPERATION?',
+      rows.map((row, i) => `[${i + 1}] ${namesOf(row.subjects.map(shortName))} (${row.arrangement})`),
+      width,
+    ),
+    ...splitTable(cells, 1, width).flatMap((table) => [...textTable(table, width), '']),
+    ...assumptionNotes(subjects).flatMap((note) => [...paragraph(note, width), '']),
+  ];
+}

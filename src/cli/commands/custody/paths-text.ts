@@ -1,0 +1,25 @@
+/** Formats the access paths behind an answer of `lockholm custody ask --why`. */
+import { isDeepStrictEqual } from 'node:util';
+import type { ExplainCustodyResponse, Path } from '../../../base/aws/shapes/lockholm.ts';
+import { joinWords, partyWords } from '../../../server/custody/words/party-names.ts';
+import { stepLines } from '../../../server/custody/words/proof-steps.ts';
+
+/** Returns the line that answers the question chosen with `--question`. `asked` is the question's label. */
+export const questionLine = ({ Subject, Stopped, Answer }: ExplainCustodyResponse, asked: string): string =>
+  `${Subject}${Stopped ? ', once it is stopped' : ''}: ${asked}: ${Answer}`;
+
+/** Returns a block of lines for each path. */
+export function pathBlocks({ Paths, FromNextStart = [] }: ExplainCustodyResponse): readonly Block[] {
+  const later = FromNextStart.filter((path) => !Paths.some((known) => isDeepStrictEqual(known, path)));
+  return [...blocksOf(Paths), ...(later.length > 0 ? [['From the next start:'], ...blocksOf(later)] : [])];
+}
+
+type Block = readonly string[];
+
+const blocksOf = (paths: readonly Path[]): readonly Block[] =>
+  paths.length === 0
+    ? [['Nobody on record can do this.']]
+    : paths.map(({ Others, Steps }) => [
+        Others.length === 0 ? 'Alone:' : `Only with help from ${joinWords(Others.map(partyWords))}:`,
+        ...stepLines(Steps),
+      ]);

@@ -1,0 +1,148 @@
+/**
+ * `lockholm custody report`: fetches the report on who can read the data, and prints it or saves it as HTML
+ * or with the server's signature.
+ */
+
+import { resolve } from 'node:path';
+import type { Command } from 'commander';
+import { replaceFileDurably } from '../../../base/files/durable-file.ts';
+import { printable } from '../../../base/text/printable.ts';
+import { type PageExtras, reportPage } from '../../../server/custody/html/page.ts';
+import { isHostingAssumed } from '../../../server/custody/model/assumptions.ts';
+import type { Report } from '../../../server/custody/model/report.ts';
+import {
+  breachesOf,
+  type Condition,
+  ConditionError,
+  parseCondition,
+} from '../../../server/custody/rate/fail-if.ts';
+import {
+  assumptionNotes,
+  summaryWords,
+  withDistinctAliases,
+  worstParty,
+} from '../../../server/custody/report/overview.ts';
+import { packReport } from '../../../server/custody/report/packed.ts';
+import { commandLine, type Target } from '../../client/command-line.ts';
+import { addCustodyOptions, type CustodyOptions, callCustody } from '../../client/custody-connection.ts';
+import { fetchReport } from '../../client/custody-report.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { print, printJson, printNotice } from '../../terminal/output.ts';
+import { reportText } from './text.ts';
+
+/** The exit code if a condition of `--fail-if` is met. */
+const EXIT_BREACH = 3;
+
+const defineCommand = (custody: Command) =>
+  addCustodyOptions(
+    custody
+      .command('report')
+      .argument(
+        '[subject]',
+        'a key (ID, ARN or alias/NAME), bucket, object (s3://BUCKET/KEY), volume, snapshot or HSM cluster ID (default: everything)',
+      )
+      .description('Report whether the hosting provider, governments and others can read your data')
+      .option(
+        '--details',
+        'also show all other people and organizations, each question separately, history, cost and declarations',
+      )
+      .option('--html <file>', 'write the report as a self-contained HTML page')
+      .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
+      .option(
+        '--fail-if <condition>',
+        "exit with 3 if WHO has this level of access or more: 'WHO LEVEL', such as 'US government for-now'; may be repeated",
+        (value: string, before: readonly string[]) => [...before, value],
+        [],
+      ),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerReport(custody: Command): void {
+  defineCommand(custody).action(async (subject, options) => {
+    const { json, html, failIf, details = false } = options;
+    const conditions = failIf.map(parseFailIf);
+    const report = await fetchReport(options, subject);
+    if (json) printJson(packReport(report), 0);
+    else
+      print(reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH, details, options));
+    if (html !== undefined) {
+      const page = reportPage(withDistinctAliases(report), await fetchExtras(options, subject, report));
+      // The report is confidential, so only the file's owner may read it.
+      await replaceFileDurably(resolve(html), page, 0o600);
+      if (!json) print(`The report was written to ${resolve(html)}.`);
+    }
+    check(report, conditions);
+  });
+}
+
+const PIPE_WIDTH = 120;
+
+/**
+ * Prints one line about a subject: who can read it, and the command that shows the full report.
+ *
+ * Until the server's hosting is declared, it prints only the command. The verdict would rest on worst-case
+ * assumptions, which the full report lists and a single line cannot.
+ */
+export async function printSummary(options: CustodyOptions, subject: string, target: Target): Promise<void> {
+  const { subjects, warnings, omitted, unknown, host } = await fetchReport(options, subject);
+  for (const warning of warnings) printNotice(`WARNING: ${printable(warning)}`);
+  const [found] = subjects;
+  if (found === undefined) throw new Failure(omitted[0]?.reason ?? `${subject} is not in the report.`);
+  const command = commandLine(target, 'custody', 'report', found.aliases[0] ?? found.name);
+  if (isHostingAssumed(unknown, host)) return print(printable(`To see who can access it: ${command}`));
+  print(printable(`${summaryWords(found)} More: ${command}`));
+  // The summary omits the parties without access, so only an "Only through" answer needs the caveats.
+  if (found.answers.some(({ isMain, level }) => isMain && level === 'only-through'))
+    for (const caveat of assumptionNotes([found])) print(printable(caveat));
+}
+
+function parseFailIf(text: string): Condition {
+  try {
+    return parseCondition(text);
+  } catch (error) {
+    throw error instanceof ConditionError ? new Failure(error.message, EXIT_USAGE) : error;
+  }
+}
+
+/**
+ * Fetches the extra content of the HTML page: the comparison of encryption options for a full report, or the
+ * recommended next step for a single subject.
+ */
+async function fetchExtras(
+  options: Options,
+  subject: string | undefined,
+  report: Report,
+): Promise<PageExtras> {
+  if (subject === undefined)
+    return options.stopped ? {} : { ways: await callCustody(options, 'CompareEncryption', {}) };
+  const Who = report.subjects[0] && worstParty(report.subjects[0]);
+  return Who === undefined
+    ? {}
+    : { answer: await callCustody(options, 'AskCustody', { Who, Subject: subject }) };
+}
+
+/**
+ * Throws a Failure if a condition holds. A subject that could not be evaluated also fails, as it may hide a
+ * breach.
+ */
+function check(report: Report, conditions: readonly Condition[]): void {
+  const unjudged = report.omitted.find(({ empty }) => !empty);
+  if (conditions.length > 0 && unjudged !== undefined)
+    throw new Failure(
+      `Some subjects could not be evaluated; the first is ${unjudged.name}: ${unjudged.reason}`,
+    );
+  const breaches = findBreaches(report, conditions);
+  if (breaches.length === 0) return;
+  const lines = breaches.map(({ condition, subject, answer }) => `${condition}: ${subject}: ${answer}`);
+  throw new Failure(`A condition is met:\n${lines.map(printable).join('\n')}`, EXIT_BREACH);
+}
+
+function findBreaches(report: Report, conditions: readonly Condition[]) {
+  try {
+    return breachesOf(report, conditions);
+  } catch (error) {
+    throw error instanceof ConditionError ? new Failure(error.message, EXIT_USAGE) : error;
+  }
+}

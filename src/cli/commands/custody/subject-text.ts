@@ -1,0 +1,50 @@
+/**
+ * Formats the custody report for one subject, such as a key or bucket: whether each main party can read it.
+ */
+import { parseInstruction } from '../../../base/text/next-step.ts';
+import { printable } from '../../../base/text/printable.ts';
+import type { RatedParty, SubjectReport } from '../../../server/custody/model/report.ts';
+import { askHint, shownAnswers } from '../../../server/custody/report/overview.ts';
+import { aboutWords, shortName } from '../../../server/custody/report/words.ts';
+import { type Target, withTarget } from '../../client/command-line.ts';
+import { paragraph, textTable, wrapText } from '../../terminal/text-layout.ts';
+
+export const answersText = (answers: readonly RatedParty[], width: number): readonly string[] =>
+  textTable(
+    [['WHO', 'CAN READ IT', 'HOW'], ...answers.map(({ name, answer, how }) => [name, answer, how])],
+    width,
+  );
+
+/**
+ * Returns the lines for a subject. `names` lists the subjects that share the answers.
+ */
+export const subjectText = (
+  subject: SubjectReport,
+  width: number,
+  target: Target,
+  names = shortName(subject),
+): readonly string[] => [
+  ...wrapText(`${printable(names)}: ${aboutWords(subject).join(', ')}`, width),
+  ...wrapText('Who can read it without your cooperation?', width),
+  '',
+  ...answersText(shownAnswers(subject), width),
+  '',
+  ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, target)),
+  '',
+];
+
+/**
+ * Formats a note. A command at its end is not wrapped like prose, because a line break inside a quoted name
+ * could make the rest run as code when pasted.
+ */
+function noteText(note: string, width: number, target: Target): readonly string[] {
+  const step = parseInstruction(note);
+  if (step.command === '') return paragraph(note, width, '  ');
+  const command = `    ${printable(withTarget(step.command, target))}`;
+  const last = command.lastIndexOf(' ');
+  const isSplit = command.length > width && !command.includes("'");
+  return [
+    ...paragraph(step.instruction, width, '  '),
+    ...(isSplit ? [`${command.slice(0, last)} \\`, `   ${command.slice(last)}`] : [command]),
+  ];
+}

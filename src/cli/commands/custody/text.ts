@@ -1,0 +1,119 @@
+/** Formats the custody report for a terminal. */
+
+import { witnessSentence } from '../../../server/custody/model/checkpoint.ts';
+import type { Report } from '../../../server/custody/model/report.ts';
+import { crosswalk } from '../../../server/custody/report/crosswalk.ts';
+import { legend, notices, receivers, validity } from '../../../server/custody/report/footer.ts';
+import { COST_TITLE, groupAlike } from '../../../server/custody/report/overview.ts';
+import {
+  arrangementLabel,
+  assumedWords,
+  before,
+  HOW_TO_DECLARE,
+  shortName,
+  supposition,
+  UNDECLARED,
+  undeclared,
+} from '../../../server/custody/report/words.ts';
+import { namesOf } from '../../../server/custody/words/party-names.ts';
+import type { Target } from '../../client/command-line.ts';
+import { paragraph, section, wrapText } from '../../terminal/text-layout.ts';
+import { formatMoney, historyText, questionsText } from './details-text.ts';
+import { overviewText } from './overview-text.ts';
+import { subjectText } from './subject-text.ts';
+import { theftText } from './theft-text.ts';
+
+const MIN_WIDTH = 40;
+
+/**
+ * Returns the answers, which are meant to fit on one screen, and with `withDetails` the evidence behind them.
+ */
+export function reportText(
+  report: Report,
+  columns: number,
+  withDetails = false,
+  target: Target = {},
+): string {
+  const width = Math.max(MIN_WIDTH, columns);
+  return [
+    ...answerLines(report, width, target),
+    ...report.custodians.flatMap((line) => paragraph(line, width)),
+    ...(withDetails ? ['', ...details(report, width, target)] : ending(report, width, target)),
+  ].join('\n');
+}
+
+/** Returns the first part of a report: its warnings, its answers, and what could not be evaluated. */
+function answerLines(report: Report, columns: number, target: Target): readonly string[] {
+  const width = Math.max(MIN_WIDTH, columns);
+  const { subjects, omitted } = report;
+  const [only, ...others] = subjects;
+  return [
+    ...[...report.warnings.map((warning) => `WARNING: ${warning}`), ...supposition(report)].flatMap(
+      (line) => [...paragraph(line, width), ''],
+    ),
+    ...(report.theft ? theftText(report.theft, width, target) : []),
+    ...(only === undefined ? ['There is no key, no bucket and no HSM cluster yet.', ''] : []),
+    ...(others.length > 0 ? overviewText(subjects, width) : []),
+    ...(only !== undefined && others.length === 0 ? subjectText(only, width, target) : []),
+    ...section(
+      'Not evaluated',
+      omitted.map(({ name, reason }) => `${name}: ${reason}`),
+      width,
+    ),
+  ];
+}
+
+const ending = (report: Report, width: number, target: Target): readonly string[] =>
+  [
+    ...assumedWords(report, Boolean(target.profile || target.endpointUrl)),
+    ...(report.validAt.checkpoint?.witnesses.length ? [witnessSentence(report.validAt)] : []),
+    `As of ${report.validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
+    report.subjects.length > 1
+      ? 'For one key or bucket, run lockholm custody report NAME. For the full report, add --details.'
+      : 'For the full report, add --details to lockholm custody report.',
+  ].flatMap((line) => paragraph(line, width));
+
+function details(report: Report, width: number, target: Target): readonly string[] {
+  const { subjects, declared, unknown, cost } = report;
+  const also = (title: string, lines: readonly string[]) => section(title, lines, width);
+  return [
+    ...groupAlike(subjects).flatMap((same) => {
+      const [first] = same;
+      if (first === undefined) return [];
+      const answers =
+        subjects.length > 1 ? subjectText(first, width, target, namesOf(same.map(shortName))) : [];
+      return [
+        ...answers,
+        ...questionsText(first, width),
+        ...same.flatMap((each) => historyText(each, width)),
+      ];
+    }),
+    ...also(
+      'Definitions',
+      legend.map(([sign, meaning]) => `${sign}: ${meaning}`),
+    ),
+    ...also(
+      'Common claims, and what applies here',
+      crosswalk.flatMap((row) => [
+        arrangementLabel(row.arrangement),
+        `  Claim:    ${row.commonlySaid}`,
+        `  AWS:      ${row.awsStates}`,
+        `  Lockholm: ${row.here}`,
+        `  Reason:   ${row.why}`,
+      ]),
+    ),
+    ...also(
+      COST_TITLE,
+      cost.figures.map(({ what, usd, how }) => `${formatMoney(usd)}  ${what} (${how})`),
+    ),
+    ...also(
+      'Declared',
+      declared.map(({ fact, by, at }) => `${fact}, by ${by}, ${at}`),
+    ),
+    ...also('Former declarations', before(report)),
+    ...also(UNDECLARED, unknown.length === 0 ? [] : [...undeclared(report), HOW_TO_DECLARE]),
+    ...also('Received plaintext or data keys', receivers(report)),
+    ...wrapText(validity(report), width),
+    ...notices.flatMap((notice) => paragraph(notice, width)),
+  ];
+}

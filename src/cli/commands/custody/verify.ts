@@ -1,0 +1,64 @@
+/** `lockholm custody verify`: checks the signature and the checkpoint of a saved custody report, offline. */
+
+import { readFile } from 'node:fs/promises';
+import type { Command } from 'commander';
+import { countedEntries } from '../../../base/text/counted.ts';
+import { parseVerifierKey } from '../../../base/tlog/note.ts';
+import { checkpointAge } from '../../../server/custody/model/checkpoint.ts';
+import { withDistinctAliases } from '../../../server/custody/report/overview.ts';
+import { packReport } from '../../../server/custody/report/packed.ts';
+import { mergePages, parseSignedReport, verifySignedReport } from '../../../server/custody/report/signed.ts';
+import { requireCosignatures } from '../../../verify/log/witnesses.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { print, printFacts, printJson } from '../../terminal/output.ts';
+import { addTrustOptions, failCheck, parseTrust, UNPINNED } from '../audit/trust.ts';
+import { reportText } from './text.ts';
+
+const PIPE_WIDTH = 120;
+
+const defineCommand = (custody: Command) =>
+  addTrustOptions(
+    custody
+      .command('verify')
+      .argument('<file>', 'a file from lockholm custody report --signed')
+      .summary('Verify the signature and checkpoint of a saved report')
+      .description('Verify the signature and checkpoint of a saved report. This needs no server.')
+      .option('--show', 'also print the report')
+      .option('--json', 'print only the verified report, as JSON'),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerVerify(custody: Command): void {
+  defineCommand(custody).action((file, options) => verify(file, options).catch(failCheck));
+}
+
+async function verify(file: string, options: Options): Promise<void> {
+  const trust = parseTrust(options);
+  const signed = parseSignedReport(await readFile(file, 'utf8'));
+  const key = trust.key ?? parseVerifierKey('log', signed.key);
+  const { scope, pages } = verifySignedReport(signed.pages, key);
+  const cosigned = pages.map(({ checkpoint }) => requireCosignatures(checkpoint.note, trust.witnesses));
+  const report = mergePages(pages.map((page) => page.report));
+  if (options.json) return printJson(packReport(report), 0);
+  if (options.show)
+    print(`${reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH)}\n`);
+  else for (const warning of report.warnings) print(`WARNING: ${warning}`);
+  const distinct = (word: (page: (typeof pages)[number]) => string) => new Set(pages.map(word));
+  const times = pages.map((page) => page.report.validAt.time).sort();
+  print('The report is complete and unchanged. Its signature shows who made it, not that it is true.');
+  printFacts([
+    [
+      'About',
+      `${scope.subject ?? 'everything'}, for ${scope.account ? `account ${scope.account}` : 'the operator'}`,
+    ],
+    ['Made', [...new Set([times[0], times.at(-1)])].join(' to ')],
+    [
+      'Checkpoint',
+      ...distinct(({ checkpoint: { origin, size } }) => `${origin}, ${countedEntries(size)}`),
+      `It is ${checkpointAge(report.validAt)}.`,
+    ],
+    ['Signed by', key.text, ...(trust.key ? [] : [UNPINNED])],
+    ['Cosigned by', ...(cosigned.at(-1) ?? []).map(({ Name, Cosigned }) => `${Name}, at ${Cosigned}`)],
+  ]);
+}

@@ -1,0 +1,99 @@
+/**
+ * `lockholm hsm mark-lost`: removes an HSM from its cluster without a final backup. This file also has the
+ * steps that mark all HSMs of a tenant's machine as lost. See docs/internals/decisions/lost-hsms.md.
+ */
+
+import type { Command } from 'commander';
+import * as model from '../../../base/aws/shapes/lockholm.ts';
+import { ApiClient } from '../../client/api-client.ts';
+import { commandLine } from '../../client/command-line.ts';
+import { addTaskOptions, type TaskOptions } from '../../client/task.ts';
+import { describeCluster, listClusters } from '../../hsm-client/cluster.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { Failure } from '../../terminal/failure.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { print, printJson } from '../../terminal/output.ts';
+import { recordChange } from '../../terminal/partial-changes.ts';
+
+const UNKNOWN = 'The custody report counts it as still having the keys, and its last exports as unknown.';
+
+const defineGiveUp = (hsm: Command) =>
+  addTaskOptions(
+    hsm
+      .command('mark-lost')
+      .alias('give-up')
+      .argument('<hsm-id>', 'the HSM ID (hsm-...)')
+      .summary('Mark an HSM as lost, and remove it without a final backup')
+      .description(
+        'Mark an HSM as lost, and remove it without a final backup. Use this command for an HSM that is permanently lost or cannot be unlocked.',
+      )
+      .option('--erase', 'also erase the HSM’s files, if its machine is reachable')
+      .option('--yes', 'do not ask for confirmation'),
+  );
+
+type Options = OptionsOf<typeof defineGiveUp>;
+
+export function registerGiveUp(hsm: Command): void {
+  defineGiveUp(hsm).action(giveUpHsm);
+}
+
+async function giveUpHsm(HsmId: string, options: Options): Promise<void> {
+  const api = await ApiClient.open(options);
+  const clusters = await listClusters(api);
+  const ClusterId = clusters.find(({ Hsms }) => Hsms?.some((hsm) => hsm.HsmId === HsmId))?.ClusterId;
+  if (ClusterId === undefined)
+    throw new Failure(`No cluster in ${api.region} has the HSM ${HsmId} any more.`);
+  const effects = [
+    options.erase ? `This ERASES ${HsmId} without a last backup.` : `This marks ${HsmId} as lost. ${UNKNOWN}`,
+    await lossText(api, ClusterId, [HsmId]),
+  ];
+  await confirm(effects, 'Mark it as lost?', options.yes);
+  await api.call(model, 'GiveUpHsm', { ClusterId, HsmId, ...(options.erase && { Erase: true }) });
+  if (options.json) printJson({ ClusterId, HsmId });
+  else
+    print(
+      `${HsmId} was marked as lost. To replace it:\n  ${commandLine(options, 'key-store', 'restore', ClusterId)}`,
+    );
+}
+
+/** Describes what a cluster loses if the HSMs in `lost` are removed. */
+export async function lossText(api: ApiClient, ClusterId: string, lost: readonly string[]): Promise<string> {
+  const { Hsms = [], State } = await describeCluster(api, ClusterId);
+  const left = Hsms.filter(
+    ({ HsmId = '', State }) => !lost.includes(HsmId) && State !== 'CREATE_IN_PROGRESS',
+  );
+  if (State !== 'ACTIVE' && State !== 'DEGRADED') return `${ClusterId} has no keys yet.`;
+  if (left.length > 0)
+    return `${ClusterId} then has its keys only in ${left.map(({ HsmId }) => HsmId).join(', ')}.`;
+  const { Image, KeyIds, NewerKeyIds } = await api.call(model, 'GetHsmImage', { ClusterId });
+  if (Image === undefined)
+    return `${ClusterId} is not in the server's backup. It LOSES every key that no file in hsm-backups has (KMS keys: ${KeyIds.length}).`;
+  const lacks = NewerKeyIds.length === 0 ? 'no KMS key' : `the KMS keys ${NewerKeyIds.join(', ')}`;
+  return `${ClusterId} loses all changes since its backup of ${new Date(Image.Created).toISOString()}, which lacks ${lacks}.`;
+}
+
+/** Opens a client for the Region of one of a machine's clusters. */
+export const clientFor = (
+  options: TaskOptions,
+  { Region: region }: model.MachineCluster,
+): Promise<ApiClient> => ApiClient.open({ ...options, region });
+
+export const machineText = ({ MachineId, Address }: model.HsmMachine): string =>
+  `This marks the machine ${MachineId} at ${Address} as lost. If it returns it is refused, and its files are not erased.\n${UNKNOWN}`;
+
+/** Marks a machine and its HSMs as lost. It is safe to repeat. */
+export async function giveUpConfirmed(
+  api: ApiClient,
+  machine: model.HsmMachine,
+  options: TaskOptions,
+): Promise<void> {
+  for (const cluster of machine.Clusters ?? []) {
+    const regional = await clientFor(options, cluster);
+    for (const HsmId of cluster.HsmIds) {
+      await regional.call(model, 'GiveUpHsm', { ClusterId: cluster.ClusterId, HsmId });
+      recordChange(`The HSM ${HsmId}`, 'is marked as lost.');
+    }
+  }
+  await api.call(model, 'GiveUpHsmMachine', { MachineId: machine.MachineId });
+  recordChange(`The machine ${machine.MachineId}`, 'is marked as lost.');
+}

@@ -1,0 +1,42 @@
+/**
+ * `lockholm hsm mode`: chooses whether a cluster's HSMs need manual unlock (`attended`) or unlock
+ * automatically (`unattended`) after a restart.
+ */
+
+import { type Command, InvalidArgumentError } from 'commander';
+import { type Mode, modes } from '../../../keys/hsm/protocol/values.ts';
+import { setChangeAction } from '../../hsm-client/answer.ts';
+import { addLoginOptions, withUserSession } from '../../hsm-client/login.ts';
+import { offlineMembers } from '../../hsm-client/unreached.ts';
+
+export const modeDescription: Readonly<Record<Mode, string>> = {
+  attended: 'A stopped HSM stays encrypted until it receives the unlock code.',
+  unattended: 'HSMs start and join automatically: the server’s operator can decrypt their files.',
+};
+
+export function registerMode(hsm: Command): void {
+  const command = hsm
+    .command('mode')
+    .argument('<mode>', modes.join(' or '), parseMode)
+    .summary('Choose manual or automatic unlock for the HSMs')
+    .description(
+      'Choose manual or automatic unlock for the HSMs. In attended mode (manual unlock), a restarted HSM needs the tenant’s unlock code. In unattended mode (automatic unlock), the server unlocks it.',
+    );
+  setChangeAction(addLoginOptions(command), async (options, mode) => {
+    const members = await withUserSession(options, async ({ connection }) => {
+      await connection.call('setMode', { mode: modes.indexOf(mode as Mode) });
+      return offlineMembers(connection);
+    });
+    return {
+      data: { mode },
+      text: `The cluster is ${mode} now. ${modeDescription[mode as Mode]}`,
+      unreached: { members, effect: 'The former mode may still apply there.' },
+    };
+  });
+}
+
+function parseMode(given: string): Mode {
+  const found = modes.find((mode) => mode === given);
+  if (found === undefined) throw new InvalidArgumentError(`It must be ${modes.join(' or ')}.`);
+  return found;
+}

@@ -1,0 +1,45 @@
+/** Verifies and parses the receipts that an HSM signs when it exports or deletes a key. */
+
+import type { HsmPeer } from '../../../../keys/hsm/client/trust.ts';
+import { keyFingerprintOf, parseCertificate } from '../../../../keys/hsm/protocol/chain.ts';
+import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
+import {
+  type ExportStatement,
+  readFamilyReceipt,
+  readReceipt,
+  type Statement,
+} from '../../../../keys/hsm/protocol/receipts.ts';
+import { Failure } from '../../../terminal/failure.ts';
+
+/**
+ * Verifies a receipt against the trust anchor and returns its statement. If `cluster` (PEM) is given, only
+ * that cluster certificate and its renewals are accepted. Throws a Failure.
+ */
+export function readVerifiedReceipt(
+  receipt: Buffer,
+  anchor: string,
+  cluster?: string,
+  clusterKey?: string,
+): Statement {
+  try {
+    const pinned = cluster === undefined ? undefined : keyFingerprintOf(parseCertificate(cluster));
+    return readReceipt(receipt, parseCertificate(anchor), pinned, clusterKey);
+  } catch (error) {
+    if (!(error instanceof HsmError)) throw error;
+    throw new Failure(
+      `The receipt is invalid: ${error.message}. Check --trust-anchor, and that the file is unmodified.`,
+      undefined,
+      error,
+    );
+  }
+}
+
+/**
+ * Verifies an export receipt against the first cluster key of an authenticated HSM, so that receipts from
+ * before a change of CA remain valid. Throws HsmError or a Failure.
+ */
+export function readExport(receipt: Buffer, { clusterKeys }: HsmPeer): ExportStatement {
+  const statement = readFamilyReceipt(receipt, clusterKeys.at(-1) ?? '');
+  if (statement.type === 'export') return statement;
+  throw new Failure(`This is a receipt of another kind: ${statement.type}.`);
+}

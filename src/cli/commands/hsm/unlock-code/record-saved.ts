@@ -1,0 +1,17 @@
+import { secretsTagCommand } from '../../../../base/aws/secrets-tag.ts';
+import { callOperator } from '../../../client/operator-client.ts';
+
+/**
+ * Records for the custody report that an unlock code was saved on the server's machine. The server's socket
+ * is local, so the call succeeds only there. Returns advice and never rejects, because the code is already in
+ * effect.
+ */
+export const recordSavedCode = (data: string, clusterId: string): Promise<string> =>
+  callOperator(data, 'RecordSavedSecrets', { ClusterId: clusterId }).then(
+    () =>
+      'The file is on the server’s machine, and the custody report counts it. After you have moved and erased it:\n' +
+      `  ${secretsTagCommand(clusterId, 'elsewhere')}`,
+    () =>
+      'If this machine runs the server, record that for the custody report (Value=hsms if it runs only the HSMs):\n' +
+      `  ${secretsTagCommand(clusterId, 'server')}`,
+  );

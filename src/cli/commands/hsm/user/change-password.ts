@@ -1,0 +1,43 @@
+/** `lockholm hsm user change-password`: changes an HSM user's password on every HSM of the cluster. */
+
+import type { Command } from 'commander';
+import { notReachedIn } from '../../../../keys/hsm/protocol/receipts.ts';
+import { setChangeAction } from '../../../hsm-client/answer.ts';
+import { ADMIN, updateClusterProfile } from '../../../hsm-client/cluster-profile.ts';
+import { addLoginOptions, credentials, withSession } from '../../../hsm-client/login.ts';
+import { addNewPasswordOptions, newPassword } from '../../../hsm-client/new-password.ts';
+import { ownPasswordAdvice } from '../../../hsm-client/quorum-state.ts';
+import { requireRole, roleOption } from '../../../hsm-client/roles.ts';
+import { whereConfirmed } from '../../../hsm-client/unreached.ts';
+
+export function registerChangePassword(user: Command): void {
+  const command = user
+    .command('change-password')
+    .summary('Change the password of an HSM user')
+    .description(
+      'Change the password of an HSM user. An administrator can change any user’s password, which also unlocks that user.',
+    )
+    .option('--username <name>', 'the user whose password to change (default: the user who logs in)')
+    .addOption(roleOption());
+  setChangeAction(addLoginOptions(addNewPasswordOptions(command)), async (options) => {
+    const who = await credentials(options);
+    const username = options.username ?? who.user;
+    const password = await newPassword(options, username);
+    const { advice, members } = await withSession(options, who, async ({ connection }) => {
+      await requireRole(connection, username, options.role);
+      const { receipt } = await connection.call('changePassword', { user: username, password });
+      if (username === ADMIN)
+        await updateClusterProfile(connection.peer.clusterId, { passwordFile: undefined });
+      return {
+        advice: username === who.user ? '' : await ownPasswordAdvice(connection, username),
+        members: notReachedIn(receipt),
+      };
+    });
+    const where = whereConfirmed(members) || ' on all HSMs';
+    return {
+      data: { username },
+      text: `The password of ${username} is changed${where}; its other sessions ended.${advice}`,
+      unreached: { members, effect: 'The former password and its sessions may still work there.' },
+    };
+  });
+}

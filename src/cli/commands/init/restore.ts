@@ -1,0 +1,278 @@
+/**
+ * Implements `lockholm init --restore`, which sets up the replacement of a lost server from its recovery
+ * folder and its backup: docs/operations/disaster-recovery.md.
+ *
+ * The data is restored first, which proves that the seal matches the backup. The data folder gets its final
+ * name only when it is complete, so bad input leaves nothing behind. Each later step can be repeated. The
+ * systemd unit is written last, so that systemd cannot start an incomplete server.
+ */
+
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, rmdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { isoTime } from '../../../base/aws/operator-shapes.ts';
+import { printable } from '../../../base/text/printable.ts';
+import { type SealedPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
+import { bucketRepository, type ObjectStore } from '../../../server/backup/repository/bucket.ts';
+import { RepositoryCipher } from '../../../server/backup/repository/cipher.ts';
+import { openCopyOfBucket } from '../../../server/backup/repository/pulled.ts';
+import type { Repository } from '../../../server/backup/repository/repository.ts';
+import { type PendingRestore, readPendingRestore } from '../../../server/backup/restore/pending-restore.ts';
+import { restoreBackup } from '../../../server/backup/restore/restore.ts';
+import { checkSealOpens, fetchBackupKey } from '../../../server/key-host/commands.ts';
+import { allTables } from '../../../server/operator/subsystems.ts';
+import { BucketClient } from '../../../server/platform/bucket/client.ts';
+import { contentBucketOf } from '../../../server/services/s3/index.ts';
+import { backupBucket } from '../../../server/settings/backup.ts';
+import type { Settings } from '../../../server/settings/settings.ts';
+import { DeclarationsFile } from '../../installation/declarations-file.ts';
+import { setMachines } from '../../installation/machine-settings.ts';
+import { describeUnusableCertificates } from '../../setup/certificates.ts';
+import type { Answers } from '../../setup/questions.ts';
+import { SEAL_COPY, SETTINGS_COPY } from '../../setup/recovery-folder.ts';
+import { findServiceUser, giveToService } from '../../setup/service.ts';
+import {
+  createRepository,
+  ensureFile,
+  makePrivate,
+  PRIVATE,
+  prepareFolders,
+  runSteps,
+  type Step,
+  serviceSteps,
+  userSteps,
+} from '../../setup/steps.ts';
+import { selectCommands, showSharedDisks, startCommand } from '../../setup/summary.ts';
+import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { print, printNotice, quoteForShell } from '../../terminal/output.ts';
+import { recordChange } from '../../terminal/partial-changes.ts';
+import { progressLine, readableSize } from '../../terminal/progress.ts';
+import type { FindShares } from '../backup/bucket.ts';
+import { promotionCommands, UP_TO_DATE_ADVICE } from '../backup/promote.ts';
+import { connectToRestore } from '../backup/restore.ts';
+import { fetchKey } from '../machine/add.ts';
+import { adoptKeys, type Codes } from './admissions.ts';
+import { draftRestore, planRestore, type RestorePlan } from './restore-plan.ts';
+import { readProgress } from './stolen/progress.ts';
+
+export interface RestoreOptions {
+  readonly isDryRun: boolean;
+  /** Milliseconds since the epoch. Default: the newest point. */
+  readonly at: number | undefined;
+  /** The path of an off-site backup. It is restored instead of the server's repository, and is only read. */
+  readonly copy: string | undefined;
+  readonly codes: Codes;
+  readonly findShares: FindShares;
+  /** The files that `findShares` reads. */
+  readonly shareFiles: readonly string[];
+}
+
+/** Checks a seal against the backup. Both methods reject if the seal does not open the recovery point. */
+export interface SealCheck {
+  /** Returns the repository in a bucket, or in a copy of a bucket, which only the right seal decrypts. */
+  openEncrypted(store: ObjectStore): Promise<Repository>;
+  /** Checks the recovery point of a repository in a folder. */
+  checkPoint(point: SealedPoint): Promise<void>;
+}
+
+/** Returns the check of the seal, or of the key host, that the settings name. */
+export const checkOfSeal = (settings: Settings, findShares: FindShares): SealCheck => ({
+  openEncrypted: async (store) =>
+    bucketRepository(store, new RepositoryCipher(await fetchBackupKey(settings, findShares))),
+  checkPoint: async (point) => void (await checkSealOpens(settings, point, findShares)),
+});
+
+/**
+ * Restores a server, and prints the next steps. Rejects with an error for the operator. Invalid input changes
+ * nothing, but may use up the codes of `--machine`.
+ */
+export async function restoreServer(
+  recovery: string,
+  given: Answers,
+  options: RestoreOptions,
+): Promise<void> {
+  const draft = draftRestore(recovery, given, options.codes, options.copy);
+  const unfinished = await readProgress(draft.layout);
+  if (unfinished !== undefined)
+    throw new Failure(
+      `A restore with --stolen is not finished, so nothing was changed. If the server was not compromised, remove ${draft.layout.stolenRestore}. Otherwise continue:\n  ${unfinished.command}`,
+      EXIT_USAGE,
+    );
+  const plan = await planRestore(draft);
+  const { source, settings } = plan;
+  refuseSharesForKeyHost(settings, options);
+  const place = settings.store ?? settings.data;
+  const earlier = await readPendingRestore(settings.data);
+  if (source !== 'backup' && options.at !== undefined && !isRestoredTo(earlier, options.at))
+    throw new Failure(`${place} has data, so --at cannot apply. Nothing was changed.`, EXIT_USAGE);
+  // The earlier run may have restored a repository that an attacker controlled, or another off-site backup.
+  if (earlier !== undefined && plan.copy !== undefined && earlier.path !== plan.copy)
+    throw new Failure(`${place} has data, so --from cannot apply. Nothing was changed.`, EXIT_USAGE);
+  if (earlier !== undefined)
+    print(
+      `An earlier run has restored the state of ${isoTime(earlier.time)} into ${place}, and that is kept.`,
+    );
+  if (source === 'survived') print(`${place} still has its data, so the backup is not restored.`);
+  // The service's user must be able to pass through new folders. Every secret has an explicit mode.
+  process.umask(0o022);
+  if (!options.isDryRun) for (const { code, keyFile } of plan.admissions) await fetchKey(code, keyFile);
+  if (source === 'backup' && options.isDryRun)
+    print(`The data would be restored from ${plan.copy ?? plan.backup}.`);
+  else if (source === 'backup')
+    await restoreData(plan, options, checkOfSeal(plan.readable, options.findShares));
+  await runSteps(machineSteps(plan), options.isDryRun);
+  if (!options.isDryRun) {
+    await showNextSteps(plan);
+    showSharedDisks(plan);
+  }
+  reportUnusableCertificates(plan);
+}
+
+/** Throws Failure if the operator has given shares to a server whose seal is on a key host. */
+export function refuseSharesForKeyHost({ keyHost }: Settings, { shareFiles }: RestoreOptions): void {
+  if (shareFiles.length > 0 && keyHost !== null) throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);
+}
+
+/**
+ * Reports expired or invalid certificates, and sets the exit code 3. They do not stop the restore, because
+ * the data must be recoverable without a CA.
+ */
+function reportUnusableCertificates({ layout, settings, readable }: RestorePlan): void {
+  const lines = describeUnusableCertificates(settings, readable);
+  if (lines.length === 0) return;
+  for (const line of lines) printNotice(`CERTIFICATE: ${line}`);
+  printNotice(
+    'Do that after the restore and before you start the service (docs/deployment/tls-certificates.md#use-your-own-certificate). Then run:\n' +
+      `  lockholm serve --check --config ${quoteForShell(layout.settings)}`,
+  );
+  process.exitCode = EXIT_INCOMPLETE;
+}
+
+const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean =>
+  pending?.newestPoint === null && pending.time <= at;
+
+/**
+ * Restores the backup into the data folder, and into the database if there is one. Prints the items that the
+ * backup lacks, and returns their number.
+ */
+export async function restoreData(
+  { readable, backup, copy }: RestorePlan,
+  { at, isStolen = false }: Pick<RestoreOptions, 'at'> & { readonly isStolen?: boolean },
+  seal: SealCheck,
+): Promise<number> {
+  const { data, store, storePasswordFile } = readable;
+  await using closing = new AsyncDisposableStack();
+  const postgres =
+    store === null
+      ? undefined
+      : closing.adopt(await connectToRestore(store, storePasswordFile), (open) => open.close());
+  const bucket = backupBucket(readable);
+  const client =
+    copy === undefined
+      ? bucket && closing.adopt(new BucketClient(bucket), (open) => open.close())
+      : await openCopyOfBucket(copy);
+  const repository = client && (await seal.openEncrypted(client));
+  const line = progressLine();
+  const { pendingRestore, losses, volumeTimes } = await withParentOf(data, () =>
+    restoreBackup({
+      backup: copy ?? backup,
+      repository,
+      isCopy: copy !== undefined,
+      isStolen,
+      data,
+      at,
+      tables: allTables,
+      objectBucket: contentBucketOf(readable),
+      database: postgres?.database,
+      needsNewest: at === undefined,
+      // A repository in a bucket is encrypted, so opening it has already checked the seal.
+      ...(!client && { checkSeal: seal.checkPoint }),
+      progress: (bytes) => line.show(`${readableSize(bytes)} read`),
+    }),
+  ).finally(() => line.end());
+  recordChange(`The data in ${store ?? data}`, 'is restored. Repeat the command to finish the setup.');
+  print(`Restored the state of ${isoTime(pendingRestore.time)} into ${store ?? data}.`);
+  for (const [id, time] of Object.entries(volumeTimes ?? {}))
+    print(`${printable(id)} is detached, and has its content of ${isoTime(time)}.`);
+  for (const loss of losses) printNotice(`LOST: ${printable(loss)}`);
+  if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+  return losses.length;
+}
+
+/** Creates the folders above `path`, and removes them again if `work` fails. */
+async function withParentOf<T>(path: string, work: () => Promise<T>): Promise<T> {
+  const first = await mkdir(dirname(path), { recursive: true, mode: 0o755 });
+  try {
+    return await work();
+  } catch (error) {
+    for (let made = dirname(path); first && made.length >= first.length; made = dirname(made))
+      await rmdir(made).catch(() => undefined);
+    throw error;
+  }
+}
+
+/** Returns the steps that follow the data. `sealCopy` is the name of the seal in the recovery folder. */
+export function machineSteps(plan: RestorePlan, sealCopy = SEAL_COPY): readonly Step[] {
+  const { layout, settings, missingFiles } = plan;
+  const seal = settings.keyHost === null ? [{ copy: sealCopy, path: settings.seal }] : [];
+  // Several settings can name one file.
+  const files = [...seal, ...missingFiles].filter(
+    ({ path }, index, all) => all.findIndex((file) => file.path === path) === index,
+  );
+  return [
+    ...userSteps(plan),
+    ['settings', layout.settings, () => writeSettings(plan)],
+    ...files.map(
+      ({ copy, path }): Step => [copy === sealCopy ? 'seal' : 'file', path, () => putBack(plan, copy, path)],
+    ),
+    ['data', settings.data, () => adoptKeys(plan, plan.admissions).then(() => giveToService(plan))],
+    ...(plan.copy === undefined ? [] : [['backup', plan.backup, () => createRepository(plan)] as const]),
+    // A machine that has lost only a disk keeps its unit.
+    ...serviceSteps(plan).filter(([, where]) => !existsSync(where)),
+  ];
+}
+
+async function writeSettings(plan: RestorePlan): Promise<void> {
+  const { layout, recovery, changes } = plan;
+  if (!existsSync(layout.settings))
+    await ensureFile(layout.settings, await readFile(join(recovery, SETTINGS_COPY)), PRIVATE);
+  const file = await DeclarationsFile.open(layout.settings);
+  for (const [key, value] of Object.entries(changes)) file.set(key, value);
+  if (file.has('machines')) setMachines(file, plan.settings);
+  await file.write();
+  await prepareFolders(plan);
+}
+
+/**
+ * Installs a file from the recovery folder. An existing file is kept, because it may be newer than its copy.
+ */
+async function putBack(plan: RestorePlan, copy: string, path: string): Promise<void> {
+  if (!existsSync(path)) await ensureFile(path, await readFile(join(plan.recovery, copy)), PRIVATE);
+  await makePrivate(path, PRIVATE, findServiceUser(plan));
+}
+
+async function showNextSteps({ layout, settings, copy }: RestorePlan): Promise<void> {
+  const pending = await readPendingRestore(settings.data);
+  const request = join(layout.folder, `promote-${pending?.id.slice(0, 8)}.json`);
+  const isNewest = pending?.newestPoint !== null;
+  const lines = [
+    ...selectCommands(layout),
+    ...(isNewest || copy !== undefined
+      ? []
+      : ['lockholm backup init NEW-REPOSITORY && lockholm admin set backup=NEW-REPOSITORY']),
+    startCommand(layout),
+    ...(pending ? promotionCommands(pending, '', quoteForShell(request)) : []),
+  ];
+  print(`\nNext:\n  ${lines.join('\n  ')}`);
+  if (pending === undefined) return;
+  print(
+    isNewest
+      ? [
+          `Use --up-to-date only if no key or right was revoked after ${isoTime(pending.time)}, and the old server stays off.`,
+          ...UP_TO_DATE_ADVICE,
+        ].join('\n')
+      : 'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
+  );
+  if (copy !== undefined)
+    print('After an intrusion, resume no account before it is secured: docs/operations/incident-response.md');
+}

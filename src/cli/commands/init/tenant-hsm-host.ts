@@ -1,0 +1,118 @@
+/**
+ * `lockholm init --as tenant-hsm-host`: sets up an HSM host for a tenant. See docs/deployment/hosts.md.
+ *
+ * The host first runs without a configuration file. The file is written only after the server has connected,
+ * so the command can be repeated if the address was wrong.
+ *
+ * A restore is the last step, and goes into the running service. Restarting the service afterwards would lock
+ * the HSMs again, and lose the requests that are waiting for a quorum.
+ */
+import { join } from 'node:path';
+import { assertDefined } from '../../../base/ids.ts';
+import { readPresharedKey } from '../../../keys/hosts/preshared-key.ts';
+import { writeBackupTarget } from '../../../keys/hsm-host/backup-target.ts';
+import { listenAddress } from '../../../server/settings/parsers.ts';
+import { hostAndPort } from '../../../server/startup/endpoint.ts';
+import { inspectHostFolder } from '../../../server/supervisor/serve-hsms.ts';
+import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
+import { whileRunning } from '../../setup/first-start.ts';
+import { type HostPlan, keyFileOf } from '../../setup/machine-plan.ts';
+import { prepareRecoveryFolder, type Step, writeSettings } from '../../setup/steps.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { print, quoteForShell } from '../../terminal/output.ts';
+import { providerIn } from '../custody/declare-tenant.ts';
+import {
+  awaitServer,
+  custodyNotes,
+  defaultListen,
+  describeRegistered,
+  nextCommands,
+  openAccount,
+  type Registered,
+  registerMachine,
+} from '../machine/tenant/add.ts';
+import { backupTargetText, chooseBackupTarget } from '../machine/tenant/backup-target.ts';
+import type { AddOptions } from '../machine/tenant/options.ts';
+import { planMachineRestore } from '../machine/tenant/restore.ts';
+import type { MachineOptions, SetUp } from './life-cycle.ts';
+
+/** Opens the profile, and for a restore the backups. It changes nothing. Rejects with Failure. */
+export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): Promise<SetUp> {
+  const { settings, answers, layout, recovery } = plan;
+  const { data, seal } = settings;
+  const options = { ...given, ...addOptionsOf(plan) };
+  const { restore, recoveryKey, backupFolder, dryRun } = options;
+  if (restore === undefined && (options.from ?? options.user) !== undefined)
+    throw new Failure('--from and --user need --restore.', EXIT_USAGE);
+  const provider = providerIn(options);
+  const api = await openAccount(options);
+  const listen =
+    answers.listen === undefined ? listenAddress(await defaultListen(api), '/') : settings.listen;
+  const address = hostAndPort(listen);
+  const replacement =
+    restore === undefined || dryRun
+      ? undefined
+      : await planMachineRestore({ ...options, restore }, await inspectHostFolder(data));
+
+  const chooseBackups = async (): Promise<void> => {
+    const newKey = replacement?.recoveryKeyFile ?? join(recovery, RECOVERY_KEY_FILE);
+    const target = await chooseBackupTarget(options, await inspectHostFolder(data), newKey);
+    await writeBackupTarget(data, target);
+    print(`  ${backupTargetText(target)}`);
+  };
+  let registered: Registered | undefined;
+  const register = async (): Promise<Registered> => {
+    const hostId = assertDefined((await inspectHostFolder(data)).hostId, 'host id');
+    const host = { address, hostId, key: await readPresharedKey(keyFileOf(plan)) };
+    registered ??= await registerMachine(api, host, options, replacement);
+    return registered;
+  };
+  const connect = async () => awaitServer(api, await register(), await inspectHostFolder(data));
+  const words = ['serve', '--as', 'hsm-host', '--data', data, '--seal', seal, '--listen', address];
+  if (answers.devices !== undefined) words.push('--devices', answers.devices);
+  const startOnce = async (): Promise<void> => {
+    await prepareRecoveryFolder(plan);
+    await whileRunning(plan, words, async () => {
+      await chooseBackups();
+      await connect();
+    });
+  };
+  const backups: Step = ['backups', recoveryKey ?? backupFolder ?? '', chooseBackups];
+  const account: Step = ['account', api.endpoint.origin, async () => void (await register())];
+  return {
+    listen,
+    beforeService: [
+      ['data', data, startOnce],
+      ['settings', layout.settings, () => writeSettings(plan)],
+    ],
+    changes: [...((recoveryKey ?? backupFolder) ? [backups] : []), ...(provider ? [account] : [])],
+    async afterStart(isRunning) {
+      if (!isRunning && replacement !== undefined)
+        return ['# Then repeat this command, which restores the HSMs into the running service.'];
+      const own = await register();
+      // The configuration file now exists, so the host stays registered even if the server does not connect.
+      const machine = isRunning
+        ? await awaitServer(api, own, { hasHadHsms: true })
+        : assertDefined(await describeRegistered(api, own.MachineId), 'machine');
+      for (const text of [await replacement?.restore(own.Address), ...custodyNotes(machine, options)])
+        if (text) print(`\n${text}`);
+      const secrets = recovery === defaultSecretsFolder() ? [] : ['--secrets', recovery];
+      return replacement === undefined ? nextCommands(machine, options, secrets) : [];
+    },
+    notes: [
+      `Keep two copies of ${quoteForShell(recovery)} away from this machine, and renew them after each new key store.`,
+    ],
+  };
+}
+
+function addOptionsOf({ settings: { data }, answers }: HostPlan): AddOptions {
+  const { profile, zones, address, provider, 'provider-law': providerLaw } = answers;
+  return {
+    data,
+    ...(profile && { profile }),
+    ...(zones && { zones }),
+    ...(address && { address }),
+    ...(provider && { provider }),
+    ...(providerLaw && { providerLaw }),
+  };
+}

@@ -1,0 +1,49 @@
+/**
+ * `lockholm key-store drill`: a restore drill. It checks that the user's secrets decrypt the newest backup of
+ * a key store's cluster, and that the backup has every key. It changes nothing.
+ */
+
+import type { Command } from 'commander';
+import { ApiClient } from '../../client/api-client.ts';
+import { addTaskOptions } from '../../client/task.ts';
+import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
+import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { print, printJson } from '../../terminal/output.ts';
+import { keysText, openNewestBackup } from './newest-backup.ts';
+import { addBackupOptions, clusterNamed } from './restore.ts';
+import { readClusterSecrets } from './secrets.ts';
+
+const HEADER_ONLY =
+  "The operator's machine holds these HSMs, so only the header of the backup was opened, and the server listed its keys.";
+
+export function registerRehearse(keyStore: Command): void {
+  const command = keyStore
+    .command('drill')
+    .alias('rehearse')
+    .argument('<name>', 'the name of the key store, or a cluster ID')
+    .summary('Run a restore drill for a key store')
+    .description(
+      'Run a restore drill for a key store. This checks that your secrets can decrypt the newest backup, and that the backup contains every key. The HSMs are not affected.',
+    );
+  addTaskOptions(addBackupOptions(command)).action(async (name, options) => {
+    const api = await ApiClient.open(options);
+    const clusterId = await clusterNamed(api, name);
+    const secrets = await readClusterSecrets(
+      options.secrets ?? defaultSecretsFolder(),
+      clusterId,
+      options.user,
+    );
+    const backup = await openNewestBackup(api, clusterId, secrets, options.from);
+    const { id, source, blob, keys, missingKeys } = backup;
+    const device = deviceOf(await describeCluster(api, clusterId));
+    const text = `The secrets open ${clusterId} in ${source}. ${keysText(backup, device)}`;
+    if (options.json)
+      printJson({ ClusterId: clusterId, BackupId: id, KeyIds: keys, MissingKeyIds: missingKeys });
+    if (missingKeys.length > 0)
+      throw new Failure(
+        `${text}\nTo create a newer backup, the operator runs: lockholm hsm backup --cluster-id ${clusterId}`,
+      );
+    if (!options.json) print(blob === undefined ? `${text}\n${HEADER_ONLY}` : text);
+  });
+}

@@ -1,0 +1,49 @@
+/** The options that name the machines which hold a custom key store's secrets and HSMs. */
+
+import { Option } from 'commander';
+import { secretsLocations } from '../../../base/aws/secrets-tag.ts';
+import * as model from '../../../base/aws/shapes/lockholm.ts';
+import type { ApiClient } from '../../client/api-client.ts';
+import { commandLine } from '../../client/command-line.ts';
+import { ignoreError } from '../../client/task.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { type OptionsOf, type OrUndefined, optionGroup } from '../../terminal/options.ts';
+import { isLocal } from './secrets-location.ts';
+
+/**
+ * Adds `--secrets-on` and `--hsms-on`. They MUST directly follow `--secrets`, to which the help text refers.
+ */
+export const addMachineOptions = optionGroup((command) =>
+  command
+    .addOption(
+      new Option(
+        '--secrets-on <machine>',
+        'the machine that stores the secrets folder, for the custody report (default: detected)',
+      ).choices(secretsLocations),
+    )
+    .option(
+      '--hsms-on <host>',
+      'the machines that run the HSMs, separated by commas (default: this machine)',
+    ),
+);
+
+export type MachineOptions = OrUndefined<OptionsOf<typeof addMachineOptions>>;
+
+/**
+ * Rejects with a Failure if this machine could not reach a new cluster's HSMs. The server's own HSMs listen
+ * only on loopback addresses.
+ */
+export async function requireReachableHsms(
+  api: Pick<ApiClient, 'call' | 'endpoint' | 'target'>,
+  { secretsOn }: MachineOptions,
+): Promise<void> {
+  if (secretsOn === 'server' || (await isLocal(api.endpoint.hostname))) return;
+  const listed = await api.call(model, 'ListHsmMachines', {}).catch(ignoreError('AccessDeniedException'));
+  if (listed?.UsesServerHsms)
+    throw new Failure(
+      `The HSMs of ${api.endpoint.hostname} can be reached only from that machine, so nothing was created.\n` +
+        'Ask its operator for an HSM host (docs/deployment/hosts.md), or keep the HSMs here. Run this, and try again:\n' +
+        `  ${commandLine({ profile: api.target.profile ?? 'default' }, 'init', '--as', 'tenant-hsm-host')}\n` +
+        'If this is the server’s machine, add --secrets-on server.',
+    );
+}

@@ -1,0 +1,295 @@
+/**
+ * Sets up the cluster for `lockholm key-store create`: two HSMs with manual unlock, a new CA and an
+ * administrator. Each step reads the current state first, so an interrupted run can be resumed.
+ */
+
+import { existsSync } from 'node:fs';
+import { readFile, rename } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { DEVICE_TAG } from '../../../base/aws/device-tag.ts';
+import { SECRETS_TAG } from '../../../base/aws/secrets-tag.ts';
+import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
+import { identitiesIn } from '../../../base/crypto/age.ts';
+import { readFileIfExists, syncFolder } from '../../../base/files/durable-file.ts';
+import { assertDefined } from '../../../base/ids.ts';
+import { addressText } from '../../../keys/hsm/client/address.ts';
+import { certifyCluster } from '../../../keys/hsm/client/one-time-ca.ts';
+import { randomPassword } from '../../../keys/hsm/client/password.ts';
+import { publicKeyOfCode } from '../../../keys/hsm/client/unlock.ts';
+import { hsmStates, modes } from '../../../keys/hsm/protocol/values.ts';
+import type { ApiClient } from '../../client/api-client.ts';
+import { allPages, showStep } from '../../client/task.ts';
+import {
+  type AsAdmin,
+  awaitCluster,
+  deviceOf,
+  hsmText,
+  requireProfile,
+  trustedAddress,
+} from '../../hsm-client/cluster.ts';
+import { savePin } from '../../hsm-client/cluster-key-pins.ts';
+import {
+  ADMIN,
+  anchorPath,
+  readClusterProfile,
+  requireClusterId,
+  saveClusterProfile,
+  updateClusterProfile,
+} from '../../hsm-client/cluster-profile.ts';
+import { withAnyHsm } from '../../hsm-client/connect.ts';
+import { credentials, login } from '../../hsm-client/login.ts';
+import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
+import { parseAddress, readAnchor } from '../../hsm-client/selection.ts';
+import { writePrivateFile } from '../../installation/user-state.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { printNotice } from '../../terminal/output.ts';
+import { recordChange } from '../../terminal/partial-changes.ts';
+import { formatSecrets, readSecretsFile, secretsFileName } from '../../terminal/secrets-file.ts';
+import { sendPin } from '../hsm/device/login.ts';
+import { findCandidate, requireJoining } from '../hsm/member/approve.ts';
+import type { ClusterOptions } from './options.ts';
+import { locateThisMachine } from './secrets-location.ts';
+
+export interface Setup {
+  readonly api: ApiClient;
+  readonly name: string;
+  readonly clusterId: string;
+  readonly options: ClusterOptions;
+  readonly asAdmin: AsAdmin;
+}
+
+/** The cluster tag whose value is the name of the key store that the cluster was created for. */
+const TAG = 'key-store';
+
+/** Returns the id of the cluster that an earlier run created for the key store, or of a new one. */
+export async function findOrCreateCluster(api: ApiClient, name: string, device?: string): Promise<string> {
+  const clusters = await allPages(async (NextToken) => {
+    const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
+    return [page.Clusters, page.NextToken];
+  });
+  const found = clusters.find(
+    ({ State, TagList }) =>
+      !State?.startsWith('DELETE') && TagList?.some(({ Key, Value }) => Key === TAG && Value === name),
+  );
+  if (found !== undefined) requireDevice(found, device);
+  showStep(found === undefined ? 'Creating a cluster' : `Continuing with ${found.ClusterId}`);
+  if (found !== undefined) return requireClusterId(found.ClusterId);
+  const { Cluster } = await api.call(cloudhsm, 'CreateCluster', {
+    HsmType: 'hsm2m.medium',
+    Mode: 'NON_FIPS',
+    SubnetIds: ['subnet-0000000a', 'subnet-0000000b'],
+    TagList: [
+      { Key: TAG, Value: name },
+      ...(device === undefined ? [] : [{ Key: DEVICE_TAG, Value: device }]),
+    ],
+  });
+  return requireClusterId(Cluster?.ClusterId);
+}
+
+/**
+ * Throws a Failure unless an existing cluster uses the requested hardware HSM, so that a software key store
+ * is never mistaken for a hardware one.
+ */
+export function requireDevice(cluster: cloudhsm.Cluster, wanted: string | undefined): void {
+  const { ClusterId } = cluster;
+  const device = deviceOf(cluster);
+  if (device === wanted) return;
+  throw new Failure(
+    device === undefined
+      ? `The cluster of this key store, ${ClusterId}, was created without a hardware HSM. Choose another name.`
+      : `The cluster of this key store, ${ClusterId}, was created for another hardware HSM. Add --device ${device}, or choose another name.`,
+  );
+}
+
+/**
+ * Initializes and activates the cluster, and adds its second HSM. `pin` is the PIN of its hardware HSM, if
+ * any.
+ */
+export async function setUpCluster(setup: Setup, pin: string | undefined): Promise<void> {
+  const { api, clusterId } = setup;
+  const cluster = await awaitCluster(api, clusterId, ({ State }) => State !== 'CREATE_IN_PROGRESS');
+  if (cluster.State === 'UNINITIALIZED') await initialize(setup, cluster);
+  if ((await requireProfile(clusterId)).isActivating) await activate(setup);
+  if (pin !== undefined) await enterPin(setup, pin);
+  await addSecondHsm(setup);
+}
+
+/**
+ * Gives the HSM the hardware HSM's PIN. The response proves that the hardware HSM is in use, regardless of
+ * what the server reports. From then on, the HSM creates no keys in software.
+ */
+async function enterPin({ api, clusterId, options, asAdmin }: Setup, pin: string): Promise<void> {
+  showStep(`Logging in to the hardware HSM ${options.device}`);
+  const device = await asAdmin(({ connection }) => sendPin(connection, pin));
+  if (device !== options.device)
+    throw new Failure(`The HSMs of ${clusterId} use another hardware HSM, ${device}.`);
+  await awaitCluster(api, clusterId, ({ Hsms = [] }) =>
+    Hsms.every(({ StateCode }) => StateCode !== 'DEVICE_UNAVAILABLE'),
+  );
+}
+
+async function createHsm(
+  { api, clusterId }: Setup,
+  { SubnetMapping = {}, Hsms = [] }: cloudhsm.Cluster,
+): Promise<void> {
+  const zone = Object.keys(SubnetMapping).find((each) => !Hsms.some((hsm) => hsm.AvailabilityZone === each));
+  if (zone === undefined) throw new Failure(`A key store needs two zones, and ${clusterId} has only one.`);
+  showStep(`Creating an HSM in ${zone}`);
+  await api.call(cloudhsm, 'CreateHsm', { ClusterId: clusterId, AvailabilityZone: zone });
+}
+
+async function initialize(setup: Setup, cluster: cloudhsm.Cluster): Promise<void> {
+  const { api, clusterId } = setup;
+  if (!cluster.Hsms?.length) await createHsm(setup, cluster);
+  const ready = await awaitCluster(api, clusterId, ({ Hsms }) => Hsms?.[0]?.State === 'ACTIVE');
+  showStep('Signing the cluster with a new CA');
+  // A server could falsely report a cluster as uninitialized, so a saved CA and password are never replaced.
+  if ((await readClusterProfile(clusterId)) === undefined) await createProfile(setup, ready);
+  await api.call(cloudhsm, 'InitializeCluster', {
+    ClusterId: clusterId,
+    SignedCert: await readFile(certificatePath(clusterId), 'utf8'),
+    TrustAnchor: await readAnchor(anchorPath(clusterId)),
+  });
+}
+
+const certificatePath = (clusterId: string): string =>
+  join(dirname(anchorPath(clusterId)), 'customerHsmCertificate.crt');
+
+async function createProfile(
+  { api, name, clusterId, options }: Setup,
+  { Hsms = [], Certificates }: cloudhsm.Cluster,
+): Promise<void> {
+  const { hsmsOn: host, secrets = defaultSecretsFolder() } = options;
+  const hsms = Hsms.map((hsm) => addressText(trustedAddress(hsm, host)));
+  const file = resolve(secrets, secretsFileName(clusterId));
+  // Only an interrupted run leaves a password and an anchor without a profile.
+  const isInterrupted = existsSync(anchorPath(clusterId)) && !hasUnlockCode(file);
+  if ((existsSync(file) && !isInterrupted) || existsSync(join(secrets, clusterId)))
+    throw new Failure(`${resolve(secrets)} has secrets of it, so ${clusterId} is not a new cluster.`);
+  const { anchor, certificate } = certifyCluster(
+    clusterId,
+    assertDefined(Certificates?.ClusterCsr, 'signing request'),
+  );
+  // Set the tag first, so that an interruption cannot leave secrets that the custody report omits.
+  const Value =
+    options.secretsOn ?? (await locateThisMachine(api.endpoint.hostname, parseAddress(hsms[0] ?? '').host));
+  await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
+  await writePrivateFile(anchorPath(clusterId), anchor);
+  const recoveryKey = await findRecoveryKey(secrets);
+  const password = randomPassword();
+  await writePrivateFile(
+    file,
+    formatSecrets({ clusterId, password, unlockCode: undefined, recoveryKey, trustAnchor: anchor }),
+  );
+  recordChange(`The file ${file}`, 'has the secrets of the cluster. Keep it.');
+  await writePrivateFile(certificatePath(clusterId), certificate);
+  await saveClusterProfile({
+    clusterId,
+    keyStore: name,
+    server: api.endpoint.origin,
+    hsms,
+    host,
+    passwordFile: file,
+    unlockCodeFile: file,
+    isActivating: true,
+  });
+}
+
+/**
+ * Returns this machine's recovery key, if any. With it, the secrets file has everything that a restore needs.
+ */
+async function findRecoveryKey(secrets: string): Promise<string | undefined> {
+  const text =
+    (await readFileIfExists(join(secrets, RECOVERY_KEY_FILE))) ??
+    (await readFileIfExists(join(defaultSecretsFolder(), RECOVERY_KEY_FILE)));
+  return identitiesIn(text ?? '')[0];
+}
+
+/** Whether the file has an unlock code. A setup begun by version 0.4.0 keeps the code in a separate file. */
+function hasUnlockCode(file: string): boolean {
+  const store = readSecretsFile(file);
+  return store === undefined ? existsSync(file) : store.unlockCode !== undefined;
+}
+
+/** Returns the content that the file has with this code. */
+function withUnlockCode(file: string, unlockCode: string): string {
+  const store = readSecretsFile(file);
+  return store === undefined ? `${unlockCode}\n` : formatSecrets({ ...store, unlockCode });
+}
+
+async function activate({ api, clusterId, options: { data } }: Setup): Promise<void> {
+  showStep('Activating the cluster');
+  await awaitCluster(api, clusterId, ({ State }) => State !== 'INITIALIZE_IN_PROGRESS');
+  const { hsms, passwordFile = '', unlockCodeFile = '' } = await requireProfile(clusterId);
+  // Use the saved, trusted address. The server supplied the signing request, and only a connection to that
+  // address proves that the request came from the right HSM.
+  const selection = { hsm: hsms.map(parseAddress), clusterId, data, trustAnchor: anchorPath(clusterId) };
+  const admin = await credentials({ ...selection, user: ADMIN, passwordFile });
+  await withAnyHsm(selection, async (hsm) => {
+    const { connection, where } = hsm;
+    const { state, mode } = await connection.call('info', {});
+    if (modes[mode] !== 'attended')
+      throw new Failure(
+        `${where} is in automatic unlock (unattended) mode, so the server can decrypt its files. Delete ${clusterId}, and try again.`,
+      );
+    if (hsmStates[state] === 'initialized') {
+      const { unlockCode, clusterKey } = await connection.call('activate', admin);
+      await savePin(connection.peer, clusterKey);
+      return writePrivateFile(unlockCodeFile, withUnlockCode(unlockCodeFile, unlockCode));
+    }
+    // A stored code is valid, and the user may have copied it already.
+    if (hasUnlockCode(unlockCodeFile)) return;
+    // An interrupted run may have lost the code, which the HSM shows only once.
+    if (hsmStates[state] === 'locked')
+      throw new Failure(
+        `${where} is locked, and ${unlockCodeFile} lacks the code. If you have it, add the line "unlock-code: CODE". ` +
+          `Otherwise delete ${clusterId}, which has no key store yet, and try again.`,
+      );
+    await login(hsm, admin);
+    const { unlockCode } = await connection.call('replaceUnlockCode', {});
+    const pending = `${unlockCodeFile}.pending`;
+    await writePrivateFile(pending, withUnlockCode(unlockCodeFile, unlockCode));
+    await connection.call('confirmUnlockCode', { unlockKey: publicKeyOfCode(unlockCode) });
+    await rename(pending, unlockCodeFile);
+    await syncFolder(dirname(unlockCodeFile));
+    printNotice(
+      'The unlock code was missing, and has been replaced. The earlier one no longer unlocks the HSMs.',
+    );
+  });
+  await updateClusterProfile(clusterId, { isActivating: false });
+}
+
+const isJoining = ({ StateCode }: cloudhsm.Hsm): boolean => StateCode === 'JOINING';
+const hasTwoHsms = ({ Hsms = [] }: cloudhsm.Cluster): boolean =>
+  Hsms.filter(({ State }) => State === 'ACTIVE').length >= 2;
+
+async function addSecondHsm(setup: Setup): Promise<void> {
+  const { api, clusterId, asAdmin, options } = setup;
+  const active = await awaitCluster(
+    api,
+    clusterId,
+    ({ State }) => State === 'ACTIVE' || State === 'DEGRADED',
+  );
+  const degraded = active.Hsms?.find(({ State }) => State === 'DEGRADED');
+  if (degraded !== undefined) throw new Failure(`${hsmText(degraded)}\nThen run this command again.`);
+  if ((active.Hsms?.length ?? 0) < 2) await createHsm(setup, active);
+  const cluster = await awaitCluster(
+    api,
+    clusterId,
+    (each) => hasTwoHsms(each) || each.Hsms?.some(isJoining) === true,
+  );
+  const joining = hasTwoHsms(cluster) ? undefined : cluster.Hsms?.find(isJoining);
+  if (joining === undefined) return;
+  const { host = options.hsmsOn, hsms } = await requireProfile(clusterId);
+  const hsmId = joining.HsmId;
+  const address = trustedAddress(joining, host);
+  showStep(`Approving ${hsmId} at ${addressText(address)}`);
+  const candidate = await findCandidate({ address }, hsmId);
+  await updateClusterProfile(clusterId, { hsms: [...new Set([...hsms, addressText(address)])] });
+  await asAdmin(async ({ connection }) => {
+    const { members } = await connection.call('listMembers', {});
+    if (!members.some((member) => member.hsmId === hsmId))
+      await connection.call('approveMember', { hsmId, identity: requireJoining(candidate) });
+  });
+  await awaitCluster(api, clusterId, hasTwoHsms);
+}

@@ -1,0 +1,123 @@
+/**
+ * Makes every HSM of a cluster active: it unlocks those that are locked or restored, and approves those that
+ * join.
+ */
+import type * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
+import { addressText } from '../../../keys/hsm/client/address.ts';
+import { type HsmAddress, HsmConnection } from '../../../keys/hsm/client/connection.ts';
+import { unlock } from '../../../keys/hsm/client/unlock.ts';
+import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
+import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
+import { type HsmState, hsmStates } from '../../../keys/hsm/protocol/values.ts';
+import type { ApiClient } from '../../client/api-client.ts';
+import { poll, showStep } from '../../client/task.ts';
+import { adviseOnError } from '../../hsm-client/advice.ts';
+import { type AsAdmin, describeCluster, hsmText, trustedAddress } from '../../hsm-client/cluster.ts';
+import { anchorPath } from '../../hsm-client/cluster-profile.ts';
+import { connectToHsm } from '../../hsm-client/connect.ts';
+import { lastSeenGeneration } from '../../hsm-client/generations.ts';
+import { parseAddress } from '../../hsm-client/selection.ts';
+import { fetchUnverifiedIdentity } from '../../hsm-client/unverified-identity.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { findCandidate, requireJoining } from '../hsm/member/approve.ts';
+
+export interface Opening {
+  readonly api: ApiClient;
+  readonly clusterId: string;
+  readonly data: string;
+  /** See `trustedAddress`. */
+  readonly hsmsOn: string | undefined;
+  /** Returns the unlock code. It is called only if an HSM is locked. */
+  code(): Promise<string>;
+  readonly asAdmin: AsAdmin;
+}
+
+/**
+ * The cluster MUST have a saved profile. Rejects with a Failure that names the HSMs which did not become
+ * active.
+ */
+export async function openHsms(opening: Opening): Promise<void> {
+  const approved = new Set<string>();
+  const step = async (): Promise<readonly cloudhsm.Hsm[]> => {
+    const { Hsms = [] } = await describeCluster(opening.api, opening.clusterId);
+    const waiting = Hsms.filter(({ State }) => State !== 'ACTIVE');
+    const joining: cloudhsm.Hsm[] = [];
+    for (const hsm of waiting) {
+      const state = await stateAt(reportedAddress(hsm, opening.hsmsOn));
+      if (state === 'locked') await unlockHsm(hsm, opening);
+      if (state === 'joining') joining.push(hsm);
+    }
+    // Approvals come last, so that a quorum's refusal leaves no HSM locked.
+    for (const hsm of joining) {
+      const id = hsm.HsmId ?? '';
+      if (waiting.length === Hsms.length || approved.has(id)) continue;
+      await approveHsm(hsm, opening);
+      approved.add(id);
+    }
+    return waiting;
+  };
+  await poll(step, (waiting) => (waiting.length === 0 ? undefined : waiting.map(hsmText).join('\n')));
+}
+
+const reportedAddress = ({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress => ({
+  ...parseAddress(EniIp),
+  ...(host?.includes(',') === false && { host }),
+});
+
+async function connectUnverified(address: HsmAddress): Promise<HsmConnection> {
+  const identity = identityFingerprint(await fetchUnverifiedIdentity(address));
+  return HsmConnection.connect({ address, trust: { identity } });
+}
+
+/**
+ * Returns the state of the HSM at an address, or undefined if none responds. The state is unauthenticated,
+ * and only selects the next step, which authenticates the HSM.
+ */
+async function stateAt(address: HsmAddress): Promise<HsmState | undefined> {
+  try {
+    const connection = await connectUnverified(address);
+    return hsmStates[(await connection.call('info', {}).finally(() => connection.close())).state];
+  } catch (error) {
+    if (error instanceof HsmError) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Unlocks an HSM. One that is restoring a backup has no certificate yet, and receives the key of that backup,
+ * so it must be on this machine or on one that the user named. Such an unauthenticated connection never
+ * receives the key of an existing HSM's store.
+ */
+async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: Opening): Promise<void> {
+  const unlockCode = await code();
+  const address = reportedAddress(hsm, hsmsOn);
+  const selection = { clusterId, data, trustAnchor: anchorPath(clusterId), allowExpired: true } as const;
+  const connection = await connectToHsm({ address }, selection, true).then(
+    (connected) => connected.connection,
+    (error: unknown) => {
+      if (hsm.State !== 'CREATE_IN_PROGRESS') throw error;
+      return connectUnverified(trustedAddress(hsm, hsmsOn));
+    },
+  );
+  showStep(`Unlocking ${hsm.HsmId}`);
+  try {
+    await unlock(connection, unlockCode, { seen: await lastSeenGeneration(connection.peer.hsmId) });
+  } catch (error) {
+    if (error instanceof HsmError && error.code === 'wrong-credential')
+      throw new Failure(`The unlock code is not the one that opens ${hsm.HsmId} of ${clusterId}.`);
+    throw adviseOnError(error, addressText(address));
+  } finally {
+    connection.close();
+  }
+}
+
+async function approveHsm(hsm: cloudhsm.Hsm, { hsmsOn, asAdmin }: Opening): Promise<void> {
+  const [hsmId = '', address] = [hsm.HsmId, trustedAddress(hsm, hsmsOn)];
+  showStep(`Approving ${hsmId} at ${addressText(address)}`);
+  const candidate = await findCandidate({ address }, hsmId);
+  await asAdmin(async ({ connection }) => {
+    const { members } = await connection.call('listMembers', {});
+    if (!members.some((member) => member.hsmId === hsmId))
+      await connection.call('approveMember', { hsmId, identity: requireJoining(candidate) });
+  });
+}

@@ -1,0 +1,357 @@
+/**
+ * `lockholm key-store unlock` and `restore`: bring an HSM cluster and its custom key store back into service,
+ * using only the store's secrets. Locked HSMs are unlocked, and lost ones are replaced, from a backup if
+ * necessary.
+ *
+ * Planning checks the secrets and changes nothing. Each later step reads the current state first, so an
+ * interrupted run can be resumed.
+ */
+
+import { rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import type { Command } from 'commander';
+import { SECRETS_TAG, secretsTagCommand } from '../../../base/aws/secrets-tag.ts';
+import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
+import * as model from '../../../base/aws/shapes/lockholm.ts';
+import { retry } from '../../../base/scheduling/retry.ts';
+import { addressText } from '../../../keys/hsm/client/address.ts';
+import { ApiClient, ApiFailure } from '../../client/api-client.ts';
+import { commandLine, withTarget } from '../../client/command-line.ts';
+import { addTaskOptions, showStep, type TaskOptions, withTaskLock } from '../../client/task.ts';
+import { ApprovalNeeded } from '../../hsm-client/approval-needed.ts';
+import {
+  type AsAdmin,
+  describeCluster,
+  deviceOf,
+  requireProfile,
+  selectHsms,
+} from '../../hsm-client/cluster.ts';
+import {
+  anchorPath,
+  existingFile,
+  readClusterProfile,
+  requireClusterId,
+  saveClusterProfile,
+} from '../../hsm-client/cluster-profile.ts';
+import { withSession } from '../../hsm-client/login.ts';
+import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
+import { parseAddress } from '../../hsm-client/selection.ts';
+import { readState, writePrivateFile, writeState } from '../../installation/user-state.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { namesOf, type OptionsOf, optionGroup } from '../../terminal/options.ts';
+import { print, printJson, printNotice } from '../../terminal/output.ts';
+import { recordChange } from '../../terminal/partial-changes.ts';
+import { parsePath } from '../../terminal/path-argument.ts';
+import { readSecretsFile } from '../../terminal/secrets-file.ts';
+import { reconnectStore } from './connect.ts';
+import { addMachineOptions, type MachineOptions } from './machine-options.ts';
+import { isIssuedBy, keysText, type OpenedBackup, openNewestBackup } from './newest-backup.ts';
+import { type Opening, openHsms } from './open-hsms.ts';
+import { USER_HELP } from './options.ts';
+import { type ClusterSecrets, readClusterSecrets, SECRETS_HELP } from './secrets.ts';
+import { locateThisMachine } from './secrets-location.ts';
+import { listStores, requireStore } from './store.ts';
+
+export interface RestorePlan {
+  readonly api: ApiClient;
+  readonly clusterId: string;
+  /** The cluster before any HSM was marked as lost. */
+  readonly cluster: cloudhsm.Cluster;
+  readonly secrets: ClusterSecrets;
+  /** The ids of the HSMs to mark as lost first. */
+  readonly lost: readonly string[];
+  /** Undefined if an HSM with the keys is left. */
+  readonly backup: OpenedBackup | undefined;
+}
+
+/** The goal of a run, saved so that an interrupted run can be resumed. */
+interface Progress {
+  readonly hsms: number;
+  readonly reconnects: boolean;
+}
+
+export const addBackupOptions = optionGroup((command) =>
+  command
+    .option('--secrets <path>', SECRETS_HELP, parsePath)
+    .option('--user <name>', USER_HELP)
+    .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath),
+);
+
+/** The help texts of the two command names, which run the same steps. */
+const NAMES = {
+  unlock: [
+    'Unlock a key store’s HSMs after a restart, and reconnect it',
+    'This is another name for key-store restore, so it also replaces HSMs that are lost.',
+  ],
+  restore: [
+    'Replace a key store’s lost HSMs from the backup, and reconnect it',
+    'HSMs that are only locked are unlocked, as with key-store unlock.',
+  ],
+} as const;
+
+function defineCommand(keyStore: Command, name: keyof typeof NAMES) {
+  const [summary, details] = NAMES[name];
+  const command = keyStore
+    .command(name)
+    .argument('<name>', 'the name of the key store, or a cluster ID')
+    .summary(summary)
+    .description(`${summary}. ${details}`)
+    .option('--secrets <path>', SECRETS_HELP, parsePath)
+    .option('--user <name>', USER_HELP);
+  return addTaskOptions(
+    addMachineOptions(command).option(
+      '--yes',
+      'do not ask for confirmation if keys are missing from the backup',
+    ),
+  );
+}
+
+export type RestoreOptions = TaskOptions &
+  MachineOptions &
+  Pick<OptionsOf<typeof defineCommand>, 'secrets' | 'yes'> &
+  OptionsOf<typeof addBackupOptions> & {
+    /** The zones in which this machine gets HSMs. Default: all. */
+    readonly zones?: readonly string[] | undefined;
+  };
+
+export function registerRestore(keyStore: Command): void {
+  for (const name of namesOf(NAMES))
+    defineCommand(keyStore, name).action((store, options) => unlockOrRestore(store, options));
+}
+
+async function unlockOrRestore(name: string, options: OptionsOf<typeof defineCommand>): Promise<void> {
+  const api = await ApiClient.open(options);
+  const clusterId = await clusterNamed(api, name);
+  const plan = await planRestore(api, clusterId, [], options);
+  const { backup } = plan;
+  if (backup?.blob !== undefined)
+    throw new Failure(
+      `${clusterId} was on a machine of yours. Run this on the new one: ${commandLine({ profile: options.profile ?? 'default' }, 'init', '--as', 'tenant-hsm-host', '--restore', folderOf(options.secrets ?? defaultSecretsFolder()))}`,
+    );
+  if (backup?.missingKeys.length) await confirm([planText(plan)], 'Restore it?', options.yes);
+  const hsmsOn = options.hsmsOn ?? (await readClusterProfile(clusterId))?.host;
+  const text = await restoreCluster(plan, { ...options, hsmsOn });
+  if (options.json) printJson(await describeCluster(api, clusterId));
+  else print(text);
+}
+
+const folderOf = (secrets: string): string => (readSecretsFile(secrets) ? dirname(secrets) : secrets);
+
+/** Returns the cluster id for a key store's name. A cluster id is returned unchanged. */
+export const clusterNamed = async (api: ApiClient, name: string): Promise<string> =>
+  /^cluster-[2-7a-zA-Z]{11,16}$/.test(name) ? name : (await requireStore(api, name)).CloudHsmClusterId;
+
+/**
+ * Reads and checks the secrets. If no HSM remains besides those in `lost`, also opens the newest backup.
+ * Rejects with a Failure.
+ */
+export async function planRestore(
+  api: ApiClient,
+  clusterId: string,
+  lost: readonly string[],
+  { secrets: folder, from, user }: Pick<RestoreOptions, 'secrets' | 'from' | 'user'>,
+): Promise<RestorePlan> {
+  const cluster = await describeCluster(api, requireClusterId(clusterId));
+  if (!isActivated(cluster))
+    throw new Failure(`The cluster ${clusterId} is ${cluster.State}, so it has no keys.`);
+  const secrets = await readClusterSecrets(folder ?? (await usualSecrets(clusterId)), clusterId, user);
+  const hasHsm = cluster.Hsms?.some(({ HsmId = '' }) => !lost.includes(HsmId));
+  const backup = hasHsm ? undefined : await openNewestBackup(api, clusterId, secrets, from);
+  const certificate = cluster.Certificates?.ClusterCertificate ?? '';
+  if (backup?.blob === undefined && !isIssuedBy(certificate, secrets.trustAnchor))
+    throw new Failure(`The certificate in the secrets is not the CA that ${clusterId} has now.`);
+  return { api, clusterId, cluster, secrets, lost, backup };
+}
+
+/** Returns where `key-store create` wrote the secrets, which may not be the default folder. */
+async function usualSecrets(clusterId: string): Promise<string> {
+  const saved = existingFile((await readClusterProfile(clusterId))?.unlockCodeFile);
+  if (saved === undefined) return defaultSecretsFolder();
+  return readSecretsFile(saved) === undefined ? dirname(saved) : saved;
+}
+
+export const isActivated = ({ State }: cloudhsm.Cluster): boolean =>
+  State === 'ACTIVE' || State === 'DEGRADED';
+
+/** Describes where the cluster's keys will come from, and which are lost. */
+export const planText = ({ clusterId, cluster, backup }: RestorePlan): string =>
+  backup === undefined
+    ? `${clusterId} gets its keys from the HSMs that are left.`
+    : `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}`;
+
+/**
+ * Carries out a plan, and returns the text to print. The HSMs in `plan.lost` MUST already be marked as lost,
+ * and the backup's `blob`, if any, MUST be stored on the HSMs' machine.
+ */
+export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Promise<string> =>
+  withTaskLock(plan.api, `the cluster ${plan.clusterId}`, async (progressFile) => {
+    const { api, clusterId, cluster, secrets, backup } = plan;
+    const store = (await listStores(api)).find(({ CloudHsmClusterId }) => CloudHsmClusterId === clusterId);
+    const name = store?.CustomKeyStoreName;
+    const before = await readState<Progress>(progressFile);
+    const progress = {
+      hsms: Math.max(before?.hsms ?? 1, cluster.Hsms?.length ?? 0, store ? 2 : 1),
+      reconnects: before?.reconnects === true || needsNewPassword(plan, store?.ConnectionState),
+    };
+    await writeState(progressFile, progress);
+    const asAdmin: AsAdmin = async (work) => {
+      const selection = await selectHsms(api, await requireProfile(clusterId), options.data);
+      return withSession(selection, { user: secrets.user, password: await secrets.password() }, work);
+    };
+    const opening = {
+      api,
+      clusterId,
+      data: options.data,
+      hsmsOn: options.hsmsOn,
+      code: secrets.unlockCode,
+      asAdmin,
+    };
+    await saveProfile(plan, name, options.hsmsOn);
+    if (backup !== undefined) await restoreFirstHsm(plan, backup, options.zones);
+    const isLocal = await recordSecrets(plan, options);
+    const reconnect = async (): Promise<void> => {
+      if (name !== undefined && progress.reconnects)
+        await reconnectStore(api, await requireStore(api, name), asAdmin);
+    };
+    await runTogether([() => openHsms(opening), reconnect, () => addHsms(opening, progress.hsms)]);
+    await saveProfile(plan, name, options.hsmsOn);
+    await rm(progressFile, { force: true });
+    return [await outcomeText(api, clusterId, name), ...(isLocal ? [secretsText(api, clusterId)] : [])].join(
+      '\n',
+    );
+  });
+
+/**
+ * Runs the steps in turn, and continues after one that needs approval, so that the administrators can approve
+ * all requests in one round. Then rejects with ApprovalNeeded if there were any.
+ */
+async function runTogether(steps: readonly (() => Promise<void>)[]): Promise<void> {
+  const refusals = new Set<string>();
+  for (const step of steps) {
+    try {
+      await step();
+    } catch (error) {
+      if (!(error instanceof ApprovalNeeded)) throw error;
+      refusals.add(error.message);
+    }
+  }
+  if (refusals.size > 0) throw new ApprovalNeeded([...refusals].join('\n'));
+}
+
+/**
+ * Whether the store must be reconnected with a new `kmsuser` password. A backup may have an earlier password,
+ * and a lost HSM still has the current one. A store that its tenant disconnected stays disconnected.
+ */
+function needsNewPassword({ cluster, lost, backup }: RestorePlan, state: string | undefined): boolean {
+  const isReplaced =
+    backup !== undefined ||
+    lost.length > 0 ||
+    cluster.Hsms?.some(({ State }) => State === 'CREATE_IN_PROGRESS');
+  return state === 'FAILED' || (isReplaced === true && (state === 'CONNECTED' || state === 'CONNECTING'));
+}
+
+/** Saves the cluster's profile, so that later commands, such as `hsm unlock`, need no options. */
+async function saveProfile(
+  { api, clusterId, secrets, backup }: RestorePlan,
+  keyStore: string | undefined,
+  host: string | undefined,
+): Promise<void> {
+  const saved = await readClusterProfile(clusterId);
+  await writePrivateFile(anchorPath(clusterId), backup?.trustAnchor ?? secrets.trustAnchor);
+  const { Hsms = [] } = await describeCluster(api, clusterId);
+  const named = host?.includes(',') === false && { host };
+  await saveClusterProfile({
+    ...saved,
+    clusterId,
+    ...(keyStore !== undefined && { keyStore }),
+    server: api.endpoint.origin,
+    host,
+    hsms: Hsms.map(({ EniIp = '' }) => addressText({ ...parseAddress(EniIp), ...named })),
+    passwordFile: secrets.passwordFile ?? saved?.passwordFile,
+    unlockCodeFile: secrets.unlockCodeFile ?? saved?.unlockCodeFile,
+  });
+}
+
+/** Repeats a refused call for ten seconds, because each node takes a moment to reach a replaced machine. */
+const onceConnected = <T>(call: () => Promise<T>): Promise<T> =>
+  retry(call, {
+    isTransient: (error) => error instanceof ApiFailure && error.code === 'CloudHsmInvalidRequestException',
+    attempts: 10,
+    pauseMs: 1000,
+  });
+
+async function restoreFirstHsm(
+  { api, clusterId, cluster }: RestorePlan,
+  { id, source }: OpenedBackup,
+  zones: readonly string[] | undefined,
+): Promise<void> {
+  const zone = Object.keys(cluster.SubnetMapping ?? {}).find((each) => zones?.includes(each) ?? true);
+  if (zone === undefined) throw new Failure(`${clusterId} has no subnet in the zones of this machine.`);
+  showStep(`Restoring ${clusterId} from ${source}`);
+  await onceConnected(() =>
+    api.call(model, 'RestoreHsm', { ClusterId: clusterId, AvailabilityZone: zone, BackupId: id }),
+  );
+  recordChange(
+    `An HSM of ${clusterId} in ${zone}`,
+    `was restored from ${source}. Run the command again to continue.`,
+  );
+}
+
+/**
+ * Tags the cluster for the custody report if the secrets are on the server's or the HSMs' machine. Returns
+ * whether they are.
+ */
+async function recordSecrets(
+  { api, clusterId, secrets }: RestorePlan,
+  options: RestoreOptions,
+): Promise<boolean> {
+  if ((secrets.unlockCodeFile ?? secrets.passwordFile) === undefined) return false;
+  const { Hsms = [] } = await describeCluster(api, clusterId);
+  const locations = await Promise.all(
+    Hsms.map(({ EniIp = '' }) =>
+      locateThisMachine(api.endpoint.hostname, parseAddress(EniIp).host).catch(() => undefined),
+    ),
+  );
+  const Value = options.secretsOn ?? locations.find((each) => each !== undefined);
+  // Keep the tag. A copy elsewhere does not show that the copies which the report already counts are gone.
+  if (Value === undefined || Value === 'elsewhere') return false;
+  await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
+  return true;
+}
+
+/**
+ * Adds HSMs until there are `wanted`. The keys work with one HSM, so a zone without a machine is only
+ * reported.
+ */
+async function addHsms(opening: Opening, wanted: number): Promise<void> {
+  const { api, clusterId } = opening;
+  const { SubnetMapping = {}, Hsms = [] } = await describeCluster(api, clusterId);
+  const free = Object.keys(SubnetMapping).filter((zone) =>
+    Hsms.every((hsm) => hsm.AvailabilityZone !== zone),
+  );
+  for (const zone of free.slice(0, Math.max(0, wanted - Hsms.length))) {
+    showStep(`Creating an HSM in ${zone}`);
+    try {
+      await onceConnected(() =>
+        api.call(cloudhsm, 'CreateHsm', { ClusterId: clusterId, AvailabilityZone: zone }),
+      );
+      recordChange(`An HSM of ${clusterId} in ${zone}`, 'was created. Run the command again to continue.');
+    } catch (error) {
+      if (!(error instanceof ApiFailure && error.code === 'CloudHsmInvalidRequestException')) throw error;
+      printNotice(`New keys need an HSM in ${zone} too, which could not be created. ${error.message}`);
+    }
+  }
+  await openHsms(opening);
+}
+
+async function outcomeText(api: ApiClient, clusterId: string, name: string | undefined): Promise<string> {
+  if (name === undefined) return `The HSMs of ${clusterId} are active.`;
+  const { ConnectionState: state } = await requireStore(api, name);
+  if (state === 'CONNECTED') return `The key store ${name} is CONNECTED, and its keys work.`;
+  return `The HSMs of ${name} are active, and the store is still ${state}. To connect it:\n  ${commandLine(api.target, 'key-store', 'connect', name)}`;
+}
+
+const secretsText = ({ region, target }: ApiClient, clusterId: string): string =>
+  'Once you have deleted the secrets from this machine, record that for the custody report:\n' +
+  `  ${withTarget(secretsTagCommand(clusterId, 'elsewhere', region), { ...target, region: undefined })}`;

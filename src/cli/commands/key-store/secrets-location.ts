@@ -1,0 +1,28 @@
+/**
+ * Detects whether a key store's secrets are written on the server's or the HSMs' machine, for the custody
+ * report.
+ */
+
+import { lookup } from 'node:dns/promises';
+import type { SecretsLocation } from '../../../base/aws/secrets-tag.ts';
+import { isOwnAddress } from '../../../keys/hsm-host/own-address.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+
+/**
+ * Returns which machine this is, given the host names of the server and of an HSM. Rejects with a Failure if
+ * neither is local, because a proxy or a container could make a local host look remote.
+ */
+export async function locateThisMachine(server: string, hsm: string): Promise<SecretsLocation> {
+  if (await isLocal(server)) return 'server';
+  if (await isLocal(hsm)) return 'hsms';
+  throw new Failure(
+    'The custody report must know on which machine the secrets are written. Run the command again with ' +
+      '--secrets-on server, --secrets-on hsms or, if this machine runs neither, --secrets-on elsewhere.',
+    EXIT_USAGE,
+  );
+}
+
+export async function isLocal(host: string): Promise<boolean> {
+  const found = await lookup(host.replace(/^\[|\]$/g, ''), { all: true }).catch(() => []);
+  return found.some(({ address }) => isOwnAddress(address));
+}

@@ -1,0 +1,19 @@
+import type { Command } from 'commander';
+import { registerCreate } from './create.ts';
+import { registerImport } from './import.ts';
+import { registerLifeCycle } from './life-cycle.ts';
+import { registerList } from './list.ts';
+
+/** Registers `lockholm key` and most of its subcommands. main.ts adds those that load separately. */
+export function registerKey(program: Command): void {
+  const key = program
+    .command('key')
+    .summary('Manage KMS keys, and re-encrypt buckets')
+    .description(
+      'Manage KMS keys, and re-encrypt buckets. These commands cover common tasks with customer managed keys. For all other KMS operations, use aws kms. See docs/kms/customer-managed-keys.md.',
+    );
+  registerCreate(key);
+  registerImport(key);
+  registerList(key);
+  registerLifeCycle(key);
+}

@@ -1,0 +1,130 @@
+/**
+ * `lockholm key rotate`, `disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is
+ * looked up first.
+ */
+
+import { type Command, InvalidArgumentError } from 'commander';
+import { dependencyOf, notesOf } from '../../../base/aws/key-dependents.ts';
+import * as kms from '../../../base/aws/shapes/kms.ts';
+import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
+import { assertDefined } from '../../../base/ids.ts';
+import { ApiClient, ApiFailure } from '../../client/api-client.ts';
+import { commandLine } from '../../client/command-line.ts';
+import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';
+import type { Key } from '../../client/named-key.ts';
+import { addTaskOptions, type TaskOptions } from '../../client/task.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
+import { print, printJson, printNotice } from '../../terminal/output.ts';
+import { recordChange } from '../../terminal/partial-changes.ts';
+import { ask } from '../../terminal/prompt.ts';
+
+const addDeletionOptions = optionGroup((command) =>
+  command
+    .option('--days <days>', 'the waiting period in days, from 7 to 30', parseDays, 30)
+    .option('--yes', 'do not ask for confirmation'),
+);
+
+type Options = TaskOptions & Partial<OptionsOf<typeof addDeletionOptions>>;
+
+/** Changes the key, and returns what to print. `name` is how the user named it. */
+type Change = (api: ApiClient, key: Key, name: string, options: Options) => Promise<string>;
+
+export function registerLifeCycle(group: Command): void {
+  const add = (name: string, description: string, change: Change) =>
+    addTaskOptions(group.command(name).description(description))
+      .argument('<key>', KEY_HELP, parseKeyArgument)
+      .action(async (given, options) => {
+        const api = await ApiClient.open(options);
+        const key = await describe(api, given);
+        // Use the ARN, because a bare id cannot name another account's key.
+        const KeyId = key.Arn ?? key.KeyId;
+        const text = await change(api, { ...key, KeyId }, given, options);
+        if (options.json) printJson({ KeyMetadata: await describe(api, KeyId) });
+        else print(text);
+      });
+  add('rotate', 'Rotate a key now; earlier key material can still decrypt', rotate);
+  add('disable', 'Disable a key, so that it cannot be used until you enable it', disable);
+  add('enable', 'Enable a key, and cancel its scheduled deletion', enable);
+  addDeletionOptions(
+    add('delete', 'Disable a key now, and delete it after a waiting period', scheduleDeletion),
+  );
+}
+
+const describe = async (api: ApiClient, KeyId: string): Promise<Key> =>
+  assertDefined((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata, 'key');
+
+const rotate: Change = async (api, { KeyId, Origin, CustomKeyStoreId }, name, options) => {
+  if (Origin === 'AWS_CLOUDHSM') {
+    // Ignore a denial, because the advice is useful even without the store's name.
+    const found = await api.call(kms, 'DescribeCustomKeyStores', { CustomKeyStoreId }).catch(() => undefined);
+    const store = found?.CustomKeyStores?.[0]?.CustomKeyStoreName ?? 'STORE';
+    throw new Failure(`${name} is in HSMs, so it cannot be rotated. Create a new key, and move your objects to it:
+  ${commandLine(options, 'key', 'create', 'NEW_KEY', '--key-store', store)}
+  ${commandLine(options, 'key', 'rekey', 's3://BUCKET', '--key', 'NEW_KEY')}
+Keep the old key while volumes or other data still need it.`);
+  }
+  await api.call(kms, 'RotateKeyOnDemand', { KeyId });
+  return `${name} was rotated. Existing data stays under its earlier material.`;
+};
+
+const disable: Change = async (api, { KeyId }, name, options) => {
+  await api.call(kms, 'DisableKey', { KeyId });
+  return `${name} is disabled. To undo that: ${commandLine(options, 'key', 'enable', name)}`;
+};
+
+const enable: Change = async (api, { KeyId, KeyState }, name) => {
+  const isDeleting = KeyState === 'PendingDeletion' || KeyState === 'PendingReplicaDeletion';
+  if (isDeleting) {
+    await api.call(kms, 'CancelKeyDeletion', { KeyId });
+    recordChange(`The deletion of ${name}`, 'was cancelled.');
+  }
+  await api.call(kms, 'EnableKey', { KeyId });
+  return `${name} is enabled${isDeleting ? ', and will not be deleted' : ''}.`;
+};
+
+/**
+ * Lists the data that depends on a key. A denial only adds a warning, because the caller may still delete the
+ * key.
+ */
+async function dependentLines(
+  api: ApiClient,
+  KeyArn: string,
+  name: string,
+  options: TaskOptions,
+): Promise<readonly string[]> {
+  try {
+    const found = await api.call(lockholm, 'ListKeyDependents', { KeyArn });
+    const lines = found.Dependents.map((each) => `  ${each.Kind} ${each.Name}: ${dependencyOf(each)}`);
+    const rekey = commandLine(options, 'key', 'rekey', 'BUCKET', '--key', 'OTHER_KEY');
+    const hasBuckets = found.Dependents.some(({ Kind }) => Kind === 'bucket');
+    return [
+      ...(lines.length === 0 ? [] : [`This data needs ${name}:`, ...lines]),
+      ...(hasBuckets ? [`To keep a bucket’s data, move it first: ${rekey}`] : []),
+      ...notesOf(found),
+    ];
+  } catch (error) {
+    if (!(error instanceof ApiFailure)) throw error;
+    return [`The data under ${name} could not be listed, so assume that there is some. ${error.message}`];
+  }
+}
+
+const scheduleDeletion: Change = async (api, { KeyId }, name, options) => {
+  printNotice((await dependentLines(api, KeyId, name, options)).join('\n'));
+  const warning = `${name} stops working now. After ${options.days} days, all data under it is lost.`;
+  if (!options.yes && (await ask(`${warning} Type yes: `, `${warning} To confirm, add --yes.`)) !== 'yes')
+    throw new Failure('The key was not changed.');
+  const { DeletionDate } = await api.call(kms, 'ScheduleKeyDeletion', {
+    KeyId,
+    PendingWindowInDays: options.days,
+  });
+  const when =
+    DeletionDate === undefined ? 'after its replicas' : `at ${new Date(DeletionDate).toISOString()}`;
+  return `${name} will be deleted ${when}. To keep it: ${commandLine(options, 'key', 'enable', name)}`;
+};
+
+function parseDays(given: string): number {
+  const days = Number(given);
+  if (Number.isInteger(days) && days >= 7 && days <= 30) return days;
+  throw new InvalidArgumentError('It takes a number from 7 to 30.');
+}

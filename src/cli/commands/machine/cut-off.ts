@@ -1,0 +1,116 @@
+/**
+ * `lockholm machine cut-off`: revokes all servers' access to this key host by replacing its pre-shared key,
+ * and reports which keys they used. See docs/deployment/key-host.md#revoke-the-servers-access.
+ */
+import { existsSync } from 'node:fs';
+import type { Command } from 'commander';
+import { messageOf } from '../../../base/errors.ts';
+import { lockDataFolder } from '../../../base/files/data-lock.ts';
+import { actAsOwner } from '../../../base/files/folder-owner.ts';
+import { replaceKeyHostKey } from '../../../server/key-host/cut-off.ts';
+import type { CutOff } from '../../../server/key-host/operator.ts';
+import { UseRecord, useRecordPath } from '../../../server/key-host/use-record.ts';
+import { reportUses, type UseQuestion, type UseReport } from '../../../server/key-host/use-report.ts';
+import { machineKinds } from '../../../server/platform/machines/kinds.ts';
+import type { Settings } from '../../../server/settings/settings.ts';
+import { callKeyHost } from '../../client/key-host-client.ts';
+import { OperatorFailure } from '../../client/operator-client.ts';
+import { LIMIT_OF_KEY_HOST } from '../../installation/this-machine.ts';
+import { addServerOptions, type Flags, givenFlags } from '../../program/program.ts';
+import { EXIT_FAILURE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { print, printJson } from '../../terminal/output.ts';
+import { parseTime } from '../audit/filter.ts';
+import { showUses } from './uses.ts';
+
+/**
+ * Registers the command. `hidden` is for its former name, which still works because the command is used in
+ * emergencies.
+ */
+export function registerCutOff(
+  parent: Command,
+  settingsFor: (flags: Flags) => Settings,
+  hidden = false,
+): void {
+  const command = parent
+    .command('cut-off', { hidden })
+    .summary('Revoke all servers’ access to this key host')
+    .description(
+      'Revoke all servers’ access to this key host. Run this command on the key host. It stops all use of keys by the servers, replaces their pre-shared key, and shows which keys were used.',
+    )
+    .option(
+      '--since <time>',
+      'the earliest time at which the intrusion may have started, such as 2026-11-24T12:00:00Z, 2h or 7d',
+    )
+    .option('--key <id>', 'show only this key, with each signature and the totals of its other uses')
+    .option('--dry-run', 'show which keys were used, without revoking access');
+  addServerOptions(command).action(async ({ json, since, key: Key, dryRun }, self) => {
+    const settings = settingsFor(givenFlags(self));
+    if (settings.keyHost !== null)
+      throw new Failure(`This is a server. Run this on its key host, ${settings.keyHost.host}.`, EXIT_USAGE);
+    const ability = settings.as === 'server' ? 'yes' : machineKinds[settings.as].cutOff;
+    if (ability !== 'yes')
+      throw new Failure(`Only a key host can revoke the access of its servers. ${ability.not}`, EXIT_USAGE);
+    const question = { Since: parseSince(since), Key };
+    const result = dryRun ? undefined : await cutOff(settings);
+    if (result && !json) showCutOff(result);
+    // An unreadable record of key usage must not make a successful revocation look like a failure.
+    const uses = await readUses(settings, question).catch((error: unknown): UseReport => {
+      if (result === undefined) throw error;
+      return { Keys: [], RecordProblem: `Every key is unknown. ${messageOf(error)}` };
+    });
+    if (json) printJson({ ...result, ...uses });
+    else showUses(uses, question);
+  });
+}
+
+function parseSince(text: string | undefined): number | undefined {
+  const now = Date.now();
+  const since = parseTime('--since', text, now);
+  if (since !== undefined && since > now) throw new Failure(`--since ${text} is in the future.`, EXIT_USAGE);
+  return since;
+}
+
+/**
+ * Replaces the pre-shared key. A running key host does that itself, because its flags may name another key
+ * file than these settings do.
+ */
+const cutOff = (settings: Settings): Promise<CutOff> =>
+  callKeyHost(settings.data, 'CutOff').catch((error: unknown) => {
+    if (error instanceof OperatorFailure || !existsSync(settings.keyHostKey)) throw error;
+    return cutOffWhileStopped(settings, error);
+  });
+
+const readUses = ({ data }: Settings, question: UseQuestion): Promise<UseReport> =>
+  callKeyHost(data, 'DescribeUses', question).catch(async (error: unknown) => {
+    if (error instanceof OperatorFailure || !existsSync(useRecordPath(data))) throw error;
+    using _owner = actAsOwner(data);
+    await using closing = new AsyncDisposableStack();
+    closing.defer(await lockDataFolder(data, 'lock'));
+    return reportUses(closing.use(new UseRecord(data, () => undefined)), question);
+  });
+
+/**
+ * Replaces the pre-shared key of a stopped key host. The lock on the data folder proves that no key host has
+ * the old key in memory, and prevents one from starting with it.
+ */
+async function cutOffWhileStopped({ data, keyHostKey }: Settings, unanswered: unknown): Promise<CutOff> {
+  using _owner = actAsOwner(data);
+  const unlock = await lockDataFolder(data, 'lock').catch((cause: unknown) => {
+    throw new Failure(
+      `The servers may STILL have access. Stop the key host, and repeat this command. ${messageOf(unanswered)}`,
+      EXIT_FAILURE,
+      cause,
+    );
+  });
+  await replaceKeyHostKey(keyHostKey, data).finally(unlock);
+  return { KeyFile: keyHostKey, Connections: [] };
+}
+
+function showCutOff({ Connections }: CutOff): void {
+  for (const { From, Since } of Connections) print(`Disconnected ${From}, which had connected at ${Since}.`);
+  print(
+    `The pre-shared key is replaced, so no server can use a key now.\n${LIMIT_OF_KEY_HOST}\n\n` +
+      'After an intrusion, first reinstall the server: docs/deployment/key-host.md#revoke-the-servers-access\n' +
+      'Unused codes are void too. To resume: lockholm machine code\n',
+  );
+}

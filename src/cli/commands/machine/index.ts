@@ -1,0 +1,20 @@
+/**
+ * Registers `lockholm machine`, which manages key hosts, HSM hosts and volume hosts. See
+ * docs/deployment/hosts.md.
+ */
+import type { Command } from 'commander';
+import { registerList } from './list.ts';
+import { registerGiveUp } from './mark-lost.ts';
+import { registerRemove } from './remove.ts';
+
+export function registerMachines(program: Command): void {
+  const machine = program
+    .command('machine')
+    .summary('Manage key hosts, HSM hosts and volume hosts')
+    .description(
+      'Manage the separate machines that run keys, HSMs and volumes for a server. With --profile, manage the HSM hosts of your own account. See docs/deployment/hosts.md.',
+    );
+  registerList(machine);
+  registerGiveUp(machine);
+  registerRemove(machine);
+}

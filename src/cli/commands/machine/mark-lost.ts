@@ -1,0 +1,133 @@
+/**
+ * `lockholm machine mark-lost`: marks a host as permanently lost, so that it can be replaced. Each kind of
+ * host has its own operation, with its own checks and approvals: docs/internals/decisions/machines.md.
+ */
+
+import type { Command } from 'commander';
+import type { ListedMachine } from '../../../server/operator/machines/list-machines.ts';
+import { machineKinds } from '../../../server/platform/machines/kinds.ts';
+import type { KindName } from '../../../server/platform/machines/names.ts';
+import { ApiClient } from '../../client/api-client.ts';
+import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
+import { callOperator } from '../../client/operator-client.ts';
+import { addTaskOptions } from '../../client/task.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { print, printJson, printNotice, printTable } from '../../terminal/output.ts';
+import { clientFor, giveUpConfirmed, lossText, machineText } from '../hsm/mark-lost.ts';
+import {
+  isOnlyInSettings,
+  isTenant,
+  MACHINE_ARGUMENT,
+  selectMachine,
+  selectTenantMachine,
+} from './select.ts';
+
+export const HSM_HOST_GIVEN_UP =
+  'The HSM host is marked as lost. Once the server reaches a new one, each tenant runs: lockholm key-store restore NAME';
+
+export const VOLUME_HOST_GIVEN_UP =
+  'The volume host is marked as lost. The next one that the nodes reach is filled from the backup, and tenants can then attach\n' +
+  'their volumes again. Until then, lockholm status shows the problem VolumesFailing.';
+
+const define = (machine: Command) =>
+  addTaskOptions(
+    withRequestOptions(
+      machine
+        .command('mark-lost')
+        .alias('give-up')
+        .summary('Mark a host as lost, so that it can be replaced')
+        .description(
+          'Mark a host as lost, so that it can be replaced. If the host comes back, the server refuses it.',
+        )
+        .argument(...MACHINE_ARGUMENT)
+        .option('--yes', 'do not ask for confirmation'),
+    ),
+  );
+
+type Options = OptionsOf<typeof define>;
+type GiveUp = (machine: ListedMachine, options: Options) => Promise<void>;
+
+/** The action for each kind of host, or null if the operator cannot mark that kind as lost. */
+const byOperator: Readonly<Record<KindName, GiveUp | null>> = {
+  'key-host': null,
+  'hsm-host': giveUpHsmHost,
+  'tenant-hsm-host': null,
+  'volume-host': giveUpVolumeHost,
+};
+
+export function registerGiveUp(machine: Command): void {
+  define(machine).action(async (name, options) =>
+    (await isTenant(options, name)) ? giveUpOwn(name, options) : giveUpAsOperator(name, options),
+  );
+}
+
+async function giveUpAsOperator(name: string, options: Options): Promise<void> {
+  const machine = await selectMachine(options.data, name, 'giveUp');
+  const { Kind, MachineId, State } = machine;
+  const { title, loss } = machineKinds[Kind];
+  const giveUp = byOperator[Kind];
+  if (giveUp === null) throw new Failure(`The operator cannot mark this ${title} as lost.`, EXIT_USAGE);
+  // The operations find a host by name or kind, so repeating one would mark the replacement as lost.
+  if (State === 'given-up' || State === 'replaced')
+    return options.json ? printJson(machine) : print(`${MachineId} is ${State.replace('-', ' ')} already.`);
+  printNotice(`${MachineId} is the server’s ${title}. ${loss}`);
+  await giveUp(machine, options);
+}
+
+async function giveUpHsmHost({ MachineId, Names, Connected }: ListedMachine, options: Options) {
+  const { data, json, yes } = options;
+  if (Connected) throw new Failure(`The machine ${MachineId} answers, so it is not lost.`);
+  const Host = Names.at(-1) ?? MachineId;
+  const { Effects } = await callOperator(data, 'GiveUpHsmHost', { Host, DryRun: true });
+  if (options.request) printNotice(Effects.join('\n'));
+  if (await writeRequest(data, 'GiveUpHsmHost', { Host }, options)) return;
+  await confirm(Effects, 'Mark it as lost?', yes);
+  const result = await callOperator(data, 'GiveUpHsmHost', { Host });
+  if (json) printJson(result);
+  else print(HSM_HOST_GIVEN_UP);
+}
+
+/** Marks the volume host as lost. The server itself checks that the host is unreachable. */
+async function giveUpVolumeHost(machine: ListedMachine, options: Options): Promise<void> {
+  const { data, json, yes } = options;
+  const described = await callOperator(data, 'DescribeVolumeHost', {});
+  const { GivenUp, Effects, Disks } = described;
+  if (!GivenUp) {
+    // The operation would apply to the host that has the volumes, which is a different host.
+    if (isOnlyInSettings(machine))
+      throw new Failure(
+        `${machine.MachineId} has no volumes. If their host is lost: lockholm machine mark-lost volume-host`,
+      );
+    if (!json && options.request !== '-' && Disks.length > 0)
+      printTable(
+        ['VOLUME OR SNAPSHOT', 'ACCOUNT', 'RESTORED TO'],
+        Disks.map(({ Id, AccountId, SavedTime }) => [Id, AccountId, SavedTime ?? 'LOST: in no backup']),
+      );
+    if (await writeRequest(data, 'GiveUpVolumeHost', {}, options)) return;
+    await confirm(Effects, 'Mark it as lost?', yes);
+    await callOperator(data, 'GiveUpVolumeHost', {});
+  }
+  if (json) printJson({ ...described, GivenUp: true });
+  else print(VOLUME_HOST_GIVEN_UP);
+}
+
+async function giveUpOwn(name: string, options: Options): Promise<void> {
+  if ((options.request ?? options.by ?? options.reason) !== undefined)
+    throw new Failure('A tenant needs no approval of custodians. Leave out --request.', EXIT_USAGE);
+  const api = await ApiClient.open(options);
+  const machine = await selectTenantMachine(api, name);
+  const { MachineId } = machine;
+  if (machine.Connected) throw new Failure(`The machine ${MachineId} answers, so it is not lost.`);
+  const effects = [machineText(machine)];
+  for (const cluster of machine.Clusters ?? [])
+    effects.push(await lossText(await clientFor(options, cluster), cluster.ClusterId, cluster.HsmIds));
+  if (machine.GivenUp === undefined) await confirm(effects, 'Mark it as lost?', options.yes);
+  await giveUpConfirmed(api, machine, options);
+  if (options.json) printJson({ MachineId });
+  else
+    print(
+      `${MachineId} was marked as lost. On its replacement, run lockholm init --restore with your secrets.`,
+    );
+}

@@ -1,0 +1,193 @@
+/** Restores a tenant's HSM host: this machine takes the place of a lost one, with all of its clusters. */
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import * as model from '../../../../base/aws/shapes/lockholm.ts';
+import { replaceFileDurably } from '../../../../base/files/durable-file.ts';
+import { hsmBackupsPath } from '../../../../keys/hsm-host/files.ts';
+import { isOwnAddress } from '../../../../keys/hsm-host/own-address.ts';
+import type { HostFolder } from '../../../../server/supervisor/served-hsms.ts';
+import { ApiClient } from '../../../client/api-client.ts';
+import { commandLine } from '../../../client/command-line.ts';
+import { showStep } from '../../../client/task.ts';
+import { ApprovalNeeded } from '../../../hsm-client/approval-needed.ts';
+import { describeCluster, listClusters } from '../../../hsm-client/cluster.ts';
+import { createPrivateFolder } from '../../../installation/user-state.ts';
+import { confirm } from '../../../terminal/confirm.ts';
+import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
+import { readSecretsFile } from '../../../terminal/secrets-file.ts';
+import { clientFor, giveUpConfirmed, machineText } from '../../hsm/mark-lost.ts';
+import { isBackupId } from '../../key-store/newest-backup.ts';
+import {
+  isActivated,
+  planRestore,
+  planText,
+  type RestorePlan,
+  restoreCluster,
+} from '../../key-store/restore.ts';
+import { hasSecretsOf } from '../../key-store/secrets.ts';
+import { isSameMachine } from './add.ts';
+import type { AddOptions, RecoveryOptions } from './options.ts';
+
+export type MachineRestoreOptions = AddOptions & RecoveryOptions & Required<Pick<RecoveryOptions, 'restore'>>;
+
+/** The server detects within this time that a host has lost power. */
+const SILENCE_MS = 30_000;
+const POLL_MS = 500;
+
+/**
+ * Opens the backups and asks for confirmation, before anything is changed here or on the server. Returns the
+ * steps that follow once the host runs: `giveUp` before the machine is added, and `restore` afterwards.
+ */
+export async function planMachineRestore(
+  options: MachineRestoreOptions,
+  { data, hostId }: Pick<HostFolder, 'data' | 'hostId'>,
+) {
+  if (!existsSync(options.restore)) throw new Failure(`The folder ${options.restore} does not exist.`);
+  if (readSecretsFile(options.restore) !== undefined)
+    throw new Failure(`Give --restore the folder that has ${options.restore}.`, EXIT_USAGE);
+  const api = await ApiClient.open(options);
+  const zones = options.zones?.split(',');
+  const { own, replaced } = await findMachines(api, hostId, zones);
+  const { plans, skipped } = await planClusters(api, options, own, replaced);
+  const lost = replaced.filter(({ GivenUp }) => GivenUp === undefined);
+  const effects = [...lost.map(machineText), ...plans.map(planText), ...skipped];
+  const losesKeys = plans.some(({ backup }) => backup?.missingKeys.length);
+  await confirm(effects, 'Continue?', options.yes || (lost.length === 0 && !losesKeys));
+  return {
+    recoveryKeyFile: plans
+      .map(({ backup, secrets }) => backup?.recoveryKeyFile ?? secrets.recoveryKeys[0]?.file)
+      .find(Boolean),
+    async giveUp(): Promise<void> {
+      for (const machine of lost) await giveUpConfirmed(api, machine, options);
+    },
+    /** `address` is the one at which the server reaches this machine. Returns what to print. */
+    async restore(address: string): Promise<string> {
+      const hsmsOn = isOwnAddress(address) ? undefined : address;
+      const given = {
+        ...options,
+        zones,
+        hsmsOn,
+        ...(hsmsOn !== undefined && { secretsOn: 'hsms' as const }),
+      };
+      const texts: string[] = [];
+      for (const plan of plans) {
+        await storeBackup(plan, data);
+        texts.push(await restoreCluster(plan, given).catch((error) => awaitingApproval(error, plan, given)));
+      }
+      return texts.join('\n');
+    },
+  };
+}
+
+/**
+ * Returns instructions for finishing a restore that needs quorum approval, and rethrows any other error.
+ * Pending requests are in the restored HSM's memory, so the host must keep running while they are approved.
+ */
+function awaitingApproval(
+  error: unknown,
+  { api, clusterId, secrets }: RestorePlan,
+  { restore, hsmsOn }: { readonly restore: string; readonly hsmsOn: string | undefined },
+): string {
+  if (!(error instanceof ApprovalNeeded)) throw error;
+  const flags = ['--secrets', restore, '--user', secrets.user];
+  if (hsmsOn !== undefined) flags.push('--hsms-on', hsmsOn, '--secrets-on', 'hsms');
+  return (
+    `${clusterId} has its keys, but the rest of the restore needs its quorum.\n${error.message}\n` +
+    'Leave this host running, and run this on the same machine instead:\n' +
+    `  ${commandLine(api.target, 'key-store', 'restore', clusterId, ...flags)}`
+  );
+}
+
+/** Returns this host, if an earlier run has registered it, and the other hosts that had its zones. */
+async function findMachines(
+  api: ApiClient,
+  hostId: string | undefined,
+  zones: readonly string[] | undefined,
+) {
+  const isOwn = (machine: model.HsmMachine): boolean => isSameMachine(machine, hostId);
+  const hasZones = ({ Zones }: model.HsmMachine): boolean =>
+    zones === undefined ? Zones.length === 0 : Zones.some((zone) => zones.includes(zone));
+  for (let waited = 0; ; waited += POLL_MS) {
+    const { Machines } = await api.call(model, 'ListHsmMachines', {});
+    const own = Machines.find(isOwn);
+    const replaced = Machines.filter((each) => !isOwn(each) && hasZones(each));
+    if (own?.GivenUp !== undefined)
+      throw new Failure('This machine was marked as lost: use a new data folder.');
+    const answering = replaced.find(({ Connected }) => Connected);
+    if (answering === undefined) {
+      if (zones === undefined)
+        requireOneLost(
+          replaced,
+          Machines.filter((each) => !isOwn(each)),
+        );
+      return { own, replaced };
+    }
+    if (waited >= SILENCE_MS)
+      throw new Failure(`The machine at ${answering.Address} still answers, so it is not replaced.`);
+    if (waited === 0) showStep(`Waiting to see whether the machine at ${answering.Address} still answers`);
+    await delay(POLL_MS);
+  }
+}
+
+/** Throws Failure if a forgotten `--zones` could mark a host as lost that is only switched off. */
+function requireOneLost(replaced: readonly model.HsmMachine[], all: readonly model.HsmMachine[]): void {
+  const silent = all.filter(({ Connected, GivenUp }) => !Connected && GivenUp === undefined);
+  if (silent.length < 2 || !silent.some((each) => replaced.includes(each))) return;
+  throw new Failure(
+    `Several machines do not answer: ${silent.map(({ Address }) => Address).join(', ')}. Give the --zones of the lost one, ` +
+      'as in lockholm machine list. If it has none, first run lockholm machine mark-lost for it. Nothing was changed.',
+    EXIT_USAGE,
+  );
+}
+
+/**
+ * Plans the restore of each cluster. A cluster whose secrets are missing is skipped, so that it does not
+ * block the others. A later run can restore it.
+ */
+async function planClusters(
+  home: ApiClient,
+  options: MachineRestoreOptions,
+  own: model.HsmMachine | undefined,
+  replaced: readonly model.HsmMachine[],
+) {
+  const lost = replaced.flatMap(({ Clusters = [] }) => Clusters.flatMap(({ HsmIds }) => HsmIds));
+  const clusters = [...replaced, ...(own ? [own] : [])].flatMap(({ Clusters = [] }) => Clusters);
+  if (clusters.length === 0) clusters.push(...(await clustersWithoutHsms(home)));
+  const from = options.from ?? options.backupFolder;
+  const [plans, skipped]: [RestorePlan[], string[]] = [[], []];
+  for (const [id, cluster] of new Map(clusters.map((each) => [each.ClusterId, each]))) {
+    const api = await clientFor(options, cluster);
+    const described = await describeCluster(api, id);
+    if (!isActivated(described)) continue;
+    const gone = lost.filter((hsmId) => described.Hsms?.some(({ HsmId }) => HsmId === hsmId));
+    if (!hasSecretsOf(options.restore, id))
+      skipped.push(`${id} is NOT restored, because ${options.restore} does not have its secrets.`);
+    else
+      plans.push(
+        await planRestore(api, id, gone, { ...options, secrets: options.restore, ...(from && { from }) }),
+      );
+  }
+  if (plans.length === 0)
+    throw new Failure(
+      skipped[0] ?? 'No machine of these zones had a cluster: give --zones as in lockholm machine list.',
+    );
+  return { plans, skipped };
+}
+
+/**
+ * Returns the clusters that have no HSMs. This finds the clusters of a host that was removed from the
+ * account.
+ */
+const clustersWithoutHsms = async (api: ApiClient): Promise<readonly model.MachineCluster[]> =>
+  (await listClusters(api)).flatMap(({ ClusterId = '', Hsms = [] }) =>
+    Hsms.length === 0 ? { Region: api.region, ClusterId, HsmIds: [] } : [],
+  );
+
+async function storeBackup({ backup }: RestorePlan, data: string): Promise<void> {
+  if (backup?.blob === undefined) return;
+  if (!isBackupId(backup.id)) throw new Failure(`${backup.id} is not the id of a backup.`);
+  await createPrivateFolder(hsmBackupsPath(data));
+  await replaceFileDurably(join(hsmBackupsPath(data), backup.id), backup.blob, 0o600);
+}

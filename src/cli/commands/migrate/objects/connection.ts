@@ -1,0 +1,223 @@
+/**
+ * A small S3 client for copying objects between the source and the destination. The AWS SDK is not used: its
+ * overhead per request exceeds the time to copy a 4 KiB object, and it separates versions from delete
+ * markers, which loses their order.
+ *
+ * The source may be hostile. So no redirect is followed, each buffered reply has a size limit, and a silent
+ * connection times out.
+ */
+import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
+import aws4 from 'aws4';
+import { messageOf } from '../../../../base/errors.ts';
+import { commandRoute, createAgent, startRequest } from '../../../../base/net/outgoing.ts';
+import { retry } from '../../../../base/scheduling/retry.ts';
+import { parseXmlError, type S3Query, s3Path } from '../../../../server/platform/bucket/s3-wire.ts';
+import type { CopyJob, Endpoint } from '../contract.ts';
+import { retryPolicy } from '../retries.ts';
+import { isTransient, RequestError, type Side } from './errors.ts';
+
+const IDLE_MS = 120_000;
+const MAX_ERROR_BYTES = 64 * 1024;
+/** A page of 1,000 versions whose keys are 1,024 encoded bytes each takes under 4 MiB. */
+const MAX_DOCUMENT_BYTES = 8 * 1024 ** 2;
+
+/** Each character of a value is one byte, as in the headers that Node receives. */
+export type Headers = Readonly<Record<string, string>>;
+
+export interface ReadRequest {
+  readonly method: 'GET' | 'HEAD';
+  /** The object key, not URI-encoded. It is absent in a request to the bucket. */
+  readonly key?: string;
+  readonly query?: S3Query;
+  readonly headers?: Headers;
+}
+
+export interface WriteRequest extends Omit<ReadRequest, 'method'> {
+  readonly method: 'PUT' | 'POST' | 'DELETE';
+  /** The body. A streamed body needs the headers `content-length` and `x-amz-content-sha256`. */
+  readonly body?: Buffer | AsyncIterable<Buffer>;
+}
+
+/** Sends signed requests to one bucket. The type parameter determines whether writes are allowed. */
+export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadRequest> {
+  readonly side: Side;
+  readonly #endpoint: Endpoint;
+  readonly #bucket: string;
+  readonly #headers: Headers;
+  readonly #signal: AbortSignal;
+  readonly #url: URL;
+  readonly #agent: Agent;
+
+  constructor(side: Side, endpoint: Endpoint, bucket: string, signal: AbortSignal, headers: Headers = {}) {
+    this.side = side;
+    this.#endpoint = endpoint;
+    this.#bucket = bucket;
+    this.#headers = headers;
+    this.#signal = signal;
+    this.#url = endpoint.url ?? awsUrl(endpoint.region);
+    this.#agent = createAgent(this.#url, commandRoute(endpoint.ca), { keepAlive: true, timeout: IDLE_MS });
+  }
+
+  /** Repeats `attempt` after transient errors. */
+  retry<T>(attempt: () => Promise<T>): Promise<T> {
+    this.#signal.throwIfAborted();
+    const beforeRetry = () => this.#signal.throwIfAborted();
+    return retry(attempt, { ...retryPolicy(isTransient), beforeRetry });
+  }
+
+  /** Sends a request with retries, and returns the body of its reply. Rejects with RequestError. */
+  fetch(request: Request): Promise<Buffer> {
+    return this.retry(async () => this.read(await this.send(request), MAX_DOCUMENT_BYTES));
+  }
+
+  /** Makes one attempt. Rejects with RequestError. The caller MUST read or destroy the reply. */
+  async send(request: Request): Promise<IncomingMessage> {
+    const reply = await this.#exchange(request, await this.#endpoint.credentials());
+    const status = reply.statusCode ?? 0;
+    if (status < 300) return reply;
+    const { code = `HTTP${status}`, message } = parseXmlError(await this.read(reply, MAX_ERROR_BYTES)) ?? {};
+    throw new RequestError(this.side, status, code, message);
+  }
+
+  /** Returns the body of a reply. Rejects with RequestError if it is cut short or longer than `maxBytes`. */
+  read(reply: IncomingMessage, maxBytes: number): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
+      const chunks: Buffer[] = [];
+      let size = 0;
+      reply.on('data', (chunk: Buffer) => {
+        size += chunk.length;
+        if (size > maxBytes) reply.destroy(new Error('the reply is too large'));
+        else chunks.push(chunk);
+      });
+      reply.on('end', () => resolve(Buffer.concat(chunks, size)));
+      reply.on('error', (error) => reject(this.lost(error)));
+      if (reply.destroyed) reject(this.lost(reply.errored));
+    });
+  }
+
+  /** Returns the error for a connection that failed. */
+  lost(error: unknown): RequestError {
+    const message = `(${this.#url.origin}: ${messageOf(error)})`;
+    // A Unix socket belongs to a child process, which is not restarted, so its errors are never an outage.
+    const cause = this.#endpoint.socketPath === undefined ? error : undefined;
+    return new RequestError(this.side, 0, 'ConnectionFailed', message, cause);
+  }
+
+  /** Ends all requests in progress. */
+  close(): void {
+    this.#agent.destroy();
+  }
+
+  #exchange(
+    request: ReadRequest | WriteRequest,
+    { accessKeyId, secretAccessKey, sessionToken }: Awaited<ReturnType<Endpoint['credentials']>>,
+  ): Promise<IncomingMessage> {
+    const { method, key, query } = request;
+    const body = 'body' in request ? request.body : undefined;
+    const { path, headers = {} } = aws4.sign(
+      {
+        service: 's3',
+        region: this.#endpoint.region,
+        method,
+        host: this.#url.host,
+        path: s3Path(this.#bucket, key, query),
+        headers: { ...this.#headers, ...request.headers },
+        extraHeadersToIgnore: UNSIGNED_HEADERS,
+        ...(Buffer.isBuffer(body) && { body }),
+      },
+      { accessKeyId, secretAccessKey, ...(sessionToken !== undefined && { sessionToken }) },
+    );
+    return new Promise((resolve, reject) => {
+      const { socketPath } = this.#endpoint;
+      // Once Node knows the length of the body, it decodes Content-Disposition as UTF-8, and sends the low
+      // byte of each character. That corrupts the value, and turns U+010D and U+010A into a line break. So
+      // Content-Length is the last header, and the body is never passed to `end`, which sets the length too.
+      const ordered = Object.entries(headers).sort(([a], [b]) => Number(isLength(a)) - Number(isLength(b)));
+      const options = { method, path, headers: Object.fromEntries(ordered), socketPath };
+      const call = startRequest(this.#url, this.#agent, options);
+      call.on('timeout', () => call.destroy(new Error(`silent for ${IDLE_MS / 1000} seconds`)));
+      call.on('error', (error) => reject(this.lost(error)));
+      call.on('upgrade', (_, socket) => {
+        socket.destroy();
+        reject(this.lost('the reply switches to another protocol'));
+      });
+      call.on('response', (reply) => {
+        // A server that refuses a request early may never read the rest of the body.
+        reply.on('close', () => call.writableFinished || call.destroy());
+        resolve(reply);
+      });
+      if (Buffer.isBuffer(body)) call.write(body);
+      if (body === undefined || Buffer.isBuffer(body)) return void call.end();
+      writeBody(call, body).catch((error: unknown) => {
+        reject(error);
+        call.destroy();
+      });
+    });
+  }
+}
+
+const isLength = (name: string): boolean => name.toLowerCase() === 'content-length';
+
+/** These headers can have bytes outside ASCII, which aws4 would sign in another encoding than Node sends. */
+const UNSIGNED_HEADERS = {
+  'cache-control': true,
+  'content-disposition': true,
+  'content-encoding': true,
+  'content-language': true,
+  'content-type': true,
+  expires: true,
+};
+
+/**
+ * Streams the body of a request. Rejects only if `body` throws. The request is then left unfinished, so the
+ * server stores nothing.
+ */
+async function writeBody(call: ClientRequest, body: AsyncIterable<Buffer>): Promise<void> {
+  let resume = () => {};
+  call.on('drain', () => resume()).on('close', () => resume());
+  for await (const chunk of body) {
+    if (call.destroyed) return;
+    if (call.write(chunk)) continue;
+    await new Promise<void>((resolve) => {
+      resume = resolve;
+    });
+  }
+  call.end();
+}
+
+/** Returns AWS's S3 endpoint for a Region. The domains are from botocore's partitions.json. */
+function awsUrl(region: string): URL {
+  if (region.startsWith('cn-')) return new URL(`https://s3.${region}.amazonaws.com.cn`);
+  return new URL(`https://s3.${region}.amazonaws.${region.startsWith('eusc-') ? 'eu' : 'com'}`);
+}
+
+/** A copy job with its connections. `origin` is the source, and its type allows only reads. */
+export interface OpenJob extends CopyJob {
+  readonly origin: BucketConnection;
+  readonly destination: BucketConnection<ReadRequest | WriteRequest>;
+}
+
+/** Runs `work` with connections to both buckets, and closes them when it ends or the job is aborted. */
+export async function withConnections<T>(job: CopyJob, work: (job: OpenJob) => Promise<T>): Promise<T> {
+  const { signal } = job;
+  const origin = new BucketConnection('source', job.from, job.bucket, signal);
+  const owner = { 'x-amz-expected-bucket-owner': job.toAccount };
+  const destination: OpenJob['destination'] = new BucketConnection(
+    'destination',
+    job.to,
+    job.toBucket,
+    signal,
+    owner,
+  );
+  const close = () => {
+    origin.close();
+    destination.close();
+  };
+  signal.addEventListener('abort', close);
+  try {
+    return await work({ ...job, origin, destination });
+  } finally {
+    signal.removeEventListener('abort', close);
+    close();
+  }
+}

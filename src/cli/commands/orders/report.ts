@@ -1,0 +1,80 @@
+/** `lockholm orders report`: counts legal orders by jurisdiction and outcome, for a transparency report. */
+
+import { type Command, InvalidArgumentError } from 'commander';
+import type { OrderDescription } from '../../../server/orders/operations/describe-orders.ts';
+import { addServerOptions } from '../../program/program.ts';
+import { printJson, printNotice, printTable } from '../../terminal/output.ts';
+import { listOrders } from './list.ts';
+
+const labels = {
+  Received: 'orders received',
+  Pending: '  not yet answered',
+  Rejected: '  rejected',
+  Full: '  all content disclosed',
+  Partial: '  some content disclosed',
+  NoContent: '  answered without content',
+  Accounts: 'accounts named',
+  Items: 'items disclosed',
+  Delayed: 'notices delayed',
+  StillDelayed: '  not yet given',
+} as const;
+type Figure = keyof typeof labels;
+
+export function registerReport(orders: Command): void {
+  const command = orders
+    .command('report')
+    .description('Count the orders by jurisdiction and outcome, for a transparency report')
+    .option('--from <day>', 'count only orders opened on or after this date (UTC)', parseDay)
+    .option('--to <day>', 'count only orders opened on or before this date (UTC)', parseDay);
+  addServerOptions(command).action(async ({ data, json, from = '', to = '9999' }) => {
+    const all = (await listOrders(data)).Orders.filter(
+      ({ Opened }) => Opened >= from && Opened.slice(0, 10) <= to,
+    );
+    const ByLaw = [...Map.groupBy(all, ({ Law }) => Law)].map(([Law, some]) => ({
+      Law,
+      ...countOrders(some),
+    }));
+    const Total = countOrders(all);
+    const row = (figure: Figure) => [
+      labels[figure],
+      ...[Total, ...ByLaw].map((each) => String(each[figure])),
+    ];
+    if (json) printJson({ Total, ByLaw });
+    else
+      printTable(['', 'TOTAL', ...ByLaw.map(({ Law }) => Law)], (Object.keys(labels) as Figure[]).map(row));
+    if (all.some(({ NoticeDate, Noticed }) => NoticeDate && !Noticed))
+      printNotice(
+        'The counts include orders that are kept from their tenants. Ask counsel before you publish them.',
+      );
+  });
+}
+
+function parseDay(text: string): string {
+  if (new Date(text).toJSON()?.slice(0, 10) !== text)
+    throw new InvalidArgumentError('Write a day as 2027-03-01.');
+  return text;
+}
+
+function outcomeOf({ State, Archive }: OrderDescription): Figure {
+  if (Archive === undefined) return State === 'rejected' ? 'Rejected' : 'Pending';
+  if (Archive.Content === 0) return 'NoContent';
+  return Archive.Statements === 0 ? 'Full' : 'Partial';
+}
+
+function countOrders(orders: readonly OrderDescription[]): Record<Figure, number> {
+  const delayed = orders.filter(({ NoticeDate, Actions }) => NoticeDate && Actions.length > 0);
+  const counts = {
+    Received: orders.length,
+    Pending: 0,
+    Rejected: 0,
+    Full: 0,
+    Partial: 0,
+    NoContent: 0,
+    Accounts: new Set(orders.map(({ AccountId }) => AccountId)).size,
+    Items: orders.reduce((sum, { Archive }) => sum + (Archive?.Content ?? 0), 0),
+    Delayed: delayed.length,
+    StillDelayed: delayed.filter(({ Noticed }) => !Noticed).length,
+  };
+  for (const order of orders) counts[outcomeOf(order)] += 1;
+  return counts;
+}

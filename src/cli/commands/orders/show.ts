@@ -1,0 +1,77 @@
+/** `lockholm orders show`: prints a legal order and, once it is approved, the items that it covers. */
+
+import type { Command } from 'commander';
+import { asWord } from '../../../base/text/printable.ts';
+import type { ItemDescription, OrderDescription } from '../../../server/orders/operations/describe-orders.ts';
+import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
+import { parseOrderArgument } from '../../client/id-arguments.ts';
+import { callOperator } from '../../client/operator-client.ts';
+import { addServerOptions, type ServerOptions } from '../../program/program.ts';
+import { print, printFacts, printJson, printLines } from '../../terminal/output.ts';
+import { percent, readableSize } from '../../terminal/progress.ts';
+
+export function registerShow(orders: Command): void {
+  const command = orders
+    .command('show')
+    .description('Show an order and, once it is approved, its items')
+    .argument('<order>', 'the order ID', parseOrderArgument);
+  addServerOptions(command).action(showOrder);
+}
+
+export const describeOrder = (data: string, OrderId: string) =>
+  callOperator(data, 'DescribeOrder', { OrderId });
+
+export async function showOrder(id: string, { data, json }: ServerOptions): Promise<void> {
+  const order = await describeOrder(data, id);
+  const { List, Archive } = order;
+  if (json)
+    return printJson({ ...order, ...(List && { Items: await Array.fromAsync(listItems(data, id)) }) });
+  printFacts([
+    ['Order', order.OrderId],
+    ['State', stateWords(order)],
+    ['Account', order.AccountId],
+    ['Authority', `${order.Authority}, under ${order.Law} law`],
+    ['Basis', order.Basis],
+    ['Document', order.DocumentHash],
+    ['Recipient', order.Recipient],
+    ['Scope', ...order.Scope],
+    ['Notice', noticeWords(order)],
+    ['List', ...(List ? [tallyWords(List), List.Sha256] : ['not shown without approval'])],
+    ['Approvals', ...order.Actions],
+    ['Archive', ...(Archive ? [tallyWords(Archive), Archive.Sha256] : [])],
+  ]);
+  if (List === undefined) return;
+  print('');
+  for await (const { Result, Size, Name, Version, Reason } of listItems(data, id)) {
+    const version = Version === '' || Version.startsWith('null') ? '' : `  version ${Version}`;
+    printLines([
+      `${Result.padEnd(10)}  ${readableSize(Size).padStart(10)}  ${asWord(Name)}${version}`,
+      ...(Reason === undefined ? [] : [`    ${Reason}`]),
+    ]);
+  }
+}
+
+async function* listItems(data: string, OrderId: string): AsyncGenerator<ItemDescription> {
+  let page: OperatorOutput<'ListOrderItems'> = { Items: [] };
+  do {
+    page = await callOperator(data, 'ListOrderItems', { OrderId, After: page.Next });
+    yield* page.Items;
+  } while (page.Next !== undefined);
+}
+
+export const tallyWords = ({ Content, Bytes, Statements }: NonNullable<OrderDescription['List']>): string =>
+  `${Content} with content (${readableSize(Bytes)}), ${Statements} with a statement`;
+
+export function stateWords({ State, Rejection, Failure, BytesWritten = 0, List, Archive }: OrderDescription) {
+  if (Rejection !== undefined) return `rejected: ${Rejection}`;
+  if (Failure !== undefined) return `failing: ${Failure}`;
+  if (State === 'approved' && List)
+    return `approved, ${percent(BytesWritten, List.Bytes)} of ${readableSize(List.Bytes)} written`;
+  return Archive?.IsStored === false ? 'produced, archive no longer here' : State;
+}
+
+export function noticeWords({ State, Actions, Noticed, NoticeDate }: OrderDescription): string {
+  if (Noticed !== undefined) return `given ${Noticed}`;
+  if (State === 'rejected' && Actions.length === 0) return 'none';
+  return NoticeDate === undefined ? 'on approval' : `delayed until ${NoticeDate}`;
+}

@@ -1,0 +1,94 @@
+/**
+ * `lockholm policy decide`: evaluates requests against policies offline, for testing policies without a
+ * server.
+ */
+
+import { createReadStream } from 'node:fs';
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
+import type { Command } from 'commander';
+import { messageOf } from '../../../base/errors.ts';
+import { findDuplicateKey } from '../../../base/text/duplicate-key.ts';
+import { printable } from '../../../base/text/printable.ts';
+import { SchemaError } from '../../../base/text/schema.ts';
+import { PolicyError } from '../../../policy/document.ts';
+import { type DecisionResult, decideCase } from '../../../server/platform/auth/decision-case.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { parsePath } from '../../terminal/path-argument.ts';
+
+export function registerDecide(policy: Command): void {
+  policy
+    .command('decide')
+    .summary('Evaluate requests against policies offline')
+    .description(
+      'Evaluate requests against policies offline. Each input line is a JSON document with a request and its policies.',
+    )
+    .argument('[file...]', 'the input files, or - for standard input (the default)', collectPath)
+    .addHelpText(
+      'after',
+      `
+Prints one JSON line for each document: the decision and the statements behind it. Needs no server.
+Exit code: 0; 1 if a decision is not the one that the document expects ("expect"); 2 if a document is malformed.
+The form of a document: schemas/policy-decision-case.json and docs/identity/policy-testing.md.`,
+    )
+    .action(async (files) => {
+      await decideAll((files.length === 0 ? ['-'] : files).map(open), process.stdout);
+    });
+}
+
+const collectPath = (path: string, previous: readonly string[] | undefined): readonly string[] => [
+  ...(previous ?? []),
+  parsePath(path),
+];
+
+interface Source {
+  readonly name: string;
+  readonly stream: Readable;
+}
+
+const open = (name: string): Source =>
+  name === '-' ? { name: 'standard input', stream: process.stdin } : { name, stream: createReadStream(name) };
+
+/** Yields the lines of a source, without the byte order mark that Windows editors add. */
+async function* linesOf({ name, stream }: Source): AsyncGenerator<string> {
+  try {
+    for await (const line of createInterface({ input: stream, crlfDelay: Number.POSITIVE_INFINITY }))
+      yield line.replace(/^\ufeff/, '');
+  } catch (error) {
+    throw new Failure(`Cannot read ${name}: ${messageOf(error)}`, EXIT_USAGE);
+  }
+}
+
+/** Evaluates every document, even after a malformed one, and fails only at the end. */
+async function decideAll(sources: readonly Source[], out: { write(text: string): unknown }): Promise<void> {
+  let malformed = 0;
+  let unexpected = 0;
+  for (const source of sources) {
+    let number = 0;
+    for await (const line of linesOf(source)) {
+      number++;
+      if (line.trim() === '') continue;
+      const result = decideLine(line);
+      if ('error' in result) malformed++;
+      else if (result.expected !== undefined && result.expected !== result.decision) unexpected++;
+      out.write(
+        `${JSON.stringify('error' in result ? { ...result, at: `${source.name}:${number}` } : result)}\n`,
+      );
+    }
+  }
+  if (malformed > 0) throw new Failure(`${malformed} malformed: see "error" above.`, EXIT_USAGE);
+  if (unexpected > 0) throw new Failure(`${unexpected} did not get the expected decision.`);
+}
+
+function decideLine(line: string): DecisionResult | { readonly error: string } {
+  try {
+    const document: unknown = JSON.parse(line);
+    const repeated = findDuplicateKey(line);
+    if (repeated !== undefined) return { error: `The member ${printable(repeated)} appears twice.` };
+    return decideCase(document);
+  } catch (error) {
+    if (error instanceof SyntaxError) return { error: `Not a JSON document on one line: ${error.message}` };
+    if (error instanceof SchemaError || error instanceof PolicyError) return { error: error.message };
+    throw error;
+  }
+}

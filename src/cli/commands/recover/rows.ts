@@ -1,0 +1,97 @@
+/**
+ * The step of `lockholm recover` for database rows that contradict the audit log, and for damaged data that
+ * has no good copy.
+ */
+
+import { printable } from '../../../base/text/printable.ts';
+import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
+import { writeRequest } from '../../client/approval-request.ts';
+import { commandLine } from '../../client/command-line.ts';
+import { callOperator } from '../../client/operator-client.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { printNotice } from '../../terminal/output.ts';
+import type { Step } from './step.ts';
+
+type Found = OperatorOutput<'CheckRows'>;
+
+const RESTART = 'Restart the server, or every node.';
+
+/**
+ * Returns the step, or undefined if nothing is wrong. Rows are restored from the backup first, so that
+ * nothing is accepted or discarded unnecessarily. `inspected` is the digest from `--rows`.
+ */
+export function findRowStep(data: string, found: Found, inspected: string | undefined): Step | undefined {
+  const { Count, Incomplete, LostEntries, Rows, Digest } = found;
+  if (Count === 0 && !Incomplete && LostEntries.length === 0) return undefined;
+  const command = commandLine({ data }, 'recover', '--rows', Digest, '--yes');
+  // Require the digest of the list that the operator saw, because other rows may have been rolled back since.
+  const requireInspected = (verb: string): void => {
+    const next = found.IsBackupUnavailable
+      ? 'The backup may have good copies.'
+      : `Look at the list, and then run: ${command}`;
+    if (inspected !== Digest) throw new Failure(`No row was ${verb}. ${next}`);
+  };
+  const step = Rows.some(({ InBackup }) => InBackup) ? putBack : accept;
+  const { remedy, run } = step(data, found, requireInspected);
+  const wait = `Make the backup available, and run this command again. If it is permanently lost, see docs/operations/rollback-recovery.md#refused-rows; the digest is ${Digest}.`;
+  const mayHaveCopies = found.IsBackupUnavailable && inspected !== Digest;
+  return { finding: findingOf(found), remedy: mayHaveCopies ? wait : `${remedy} It needs: ${command}`, run };
+}
+
+const findingOf = ({
+  Corruption,
+  Count,
+  Incomplete,
+  IsBackupUnavailable,
+  LostEntries,
+  Rows,
+}: Found): string =>
+  [
+    `Rows that are damaged or contradict the audit log: ${Count}${Incomplete ? ', and perhaps others' : ''}.`,
+    ...Rows.map(({ Kind, Table, Id, InBackup }) =>
+      printable(`  ${Kind}: ${Table} ${Id}${InBackup ? ' (in the backup)' : ''}`),
+    ),
+    ...LostEntries.map((name) => `  damaged: ${name}`),
+    ...(IsBackupUnavailable ? ['The backup could not be read, and may have these rows.'] : []),
+    Corruption === undefined
+      ? 'Find out who can write to the database.'
+      : `The database is corrupt: ${Corruption}`,
+  ].join('\n');
+
+type RowStep = (
+  data: string,
+  found: Found,
+  requireInspected: (verb: string) => void,
+) => Pick<Step, 'remedy' | 'run'>;
+
+const putBack: RowStep = (data, { Digest, Held, Count, Corruption }, requireInspected) => ({
+  remedy: 'This puts back the rows that the backup has in their current state.',
+  async run({ request }) {
+    if (request !== undefined) throw new Failure('Putting rows back needs no approval. Leave out --request.');
+    requireInspected('put back');
+    const done = await callOperator(data, 'PutBackRows', { Digest });
+    if (Corruption !== undefined)
+      throw new Failure(`Rows put back: ${done.Count}. The database is still corrupt: ${Corruption}`);
+    const next =
+      done.Count < Count ? ' For the others, run lockholm recover again.' : Held ? ` ${RESTART}` : '';
+    printNotice(`Rows put back: ${done.Count}.${next}`);
+    return true;
+  },
+});
+
+const accept: RowStep = (data, { Digest, LostEntries, RestoreCommand }, requireInspected) => ({
+  remedy:
+    `First look for the right rows in a backup from before the damage: ${RestoreCommand ?? 'docs/operations/rollback-recovery.md'}\n` +
+    'The last resort uses the rows as they are, and discards what is damaged, which may delete keys and undo revocations.',
+  async run(options) {
+    if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return false;
+    requireInspected('accepted');
+    const accepted = await callOperator(data, 'AcceptRows', { Digest });
+    printNotice(`Rows accepted: ${accepted.Count}. ${RESTART} Then repeat the changes that were undone.`);
+    if (LostEntries.length > 0)
+      printNotice(
+        'While it is stopped, replace the lost entries with placeholders: lockholm audit repair --yes',
+      );
+    return true;
+  },
+});

@@ -1,0 +1,136 @@
+/**
+ * The steps of `lockholm recover` on a running server: accept rows, begin a new audit log, promote a restored
+ * server, and claim a disputed bucket. Each needs multi-party approval if the server has custodians.
+ */
+
+import { writeRequest } from '../../client/approval-request.ts';
+import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
+import { printNotice } from '../../terminal/output.ts';
+import { findStepsTarget } from '../account/recovery-steps.ts';
+import { describeAccountSteps, setPromotionExitCode } from '../backup/promote.ts';
+import { findRowStep } from './rows.ts';
+import type { Step } from './step.ts';
+
+const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees'];
+
+/** Adds the options for decisions that `--yes` alone does not make. */
+export const addDecisionOptions = optionGroup((command) =>
+  command
+    .option(
+      '--rows <digest>',
+      'restore or accept the refused and damaged rows that were listed with this digest',
+    )
+    .option('--keep', 'keep the database as it is, and accept that later changes are lost')
+    .option(
+      '--claim-bucket',
+      'take ownership of a disputed bucket; use this only if no other copy of the server will run again',
+    )
+    .option('--new-log', 'accept the audit log as it is, even if the server finds nothing wrong with it'),
+);
+
+export type Decisions = OptionsOf<typeof addDecisionOptions>;
+
+/** Returns the steps that are due, in order. */
+export async function findSteps(data: string, decided: Decisions): Promise<readonly Step[]> {
+  const rows = await callOperator(data, 'CheckRows', {});
+  const rowStep = findRowStep(data, rows, decided.rows);
+  // A row that is missing can be the cause of the other problems.
+  if (rowStep !== undefined && rows.Rows.some(({ InBackup }) => InBackup)) return [rowStep];
+  const accept = rowStep === undefined ? [] : [rowStep];
+  const all = await findProblems(data);
+  const problems = all
+    .filter(({ Kind }) => LOG_PROBLEMS.includes(Kind))
+    .map(({ Summary, Detail }) => `${Summary} (${Detail})`)
+    .concat(all.some(({ Kind }) => Kind === 'DataDamaged') ? await findLostTiles(data) : []);
+  const dispute = all.find(({ Kind }) => Kind === 'ObjectBucketDisputed');
+  const newLog = problems.length > 0 || decided.newLog ? [beginNewLog(data, problems)] : [];
+  const { Pending } = await callOperator(data, 'DescribeRecovery', {});
+  // Accepting rows may need witnesses' cosignatures, so a new log normally comes first. The exception is a
+  // refused row of the table `setting`, which stores the log's id.
+  const isIdRefused = rows.Rows.some(({ Table }) => Table === 'setting');
+  return [
+    ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
+    ...(Pending ? [promote(data, Pending)] : []),
+    ...(dispute ? [claimBucket(data, dispute.Detail, decided)] : []),
+  ];
+}
+
+/**
+ * Returns the server's problems. It signs a checkpoint first, because the status only reflects the last
+ * attempt.
+ */
+async function findProblems(data: string) {
+  const failure = await callOperator(data, 'CreateCheckpoint', {}).then(
+    () => undefined,
+    (error: unknown) => (error instanceof OperatorFailure ? error : Promise.reject(error)),
+  );
+  const { Problems } = await callOperator(data, 'GetStatus', {});
+  if (failure?.code !== 'CheckpointDelayedException') return Problems;
+  printNotice(`${failure.message} A new log would not help. Signing resumes when that cause has ended.`);
+  return Problems.filter(({ Kind }) => Kind !== 'CheckpointFailing');
+}
+
+async function findLostTiles(data: string): Promise<readonly string[]> {
+  const { Damage } = await callOperator(data, 'DescribeScrub', {});
+  return Damage.filter(({ Kind, State }) => Kind === 'tiles' && State === 'lost').map(
+    ({ Name }) => `Older checkpoints may no longer verify, because ${Name} are lost.`,
+  );
+}
+
+const claimBucket = (data: string, url: string, decided: Decisions): Step => ({
+  finding: `Another copy of this server has used ${url}, or its marker is gone. Nothing is deleted there.`,
+  remedy:
+    'This makes this server the owner. Other copies may then lose their objects, so stop them permanently first. It needs --claim-bucket.',
+  async run(options) {
+    // The dispute may have begun since the operator looked.
+    if (!decided.claimBucket)
+      throw new Failure(
+        'The bucket was not claimed. If no other copy will ever run again, add --claim-bucket.',
+      );
+    if (await writeRequest(data, 'ClaimStorage', {}, options)) return false;
+    await callOperator(data, 'ClaimStorage', {});
+    return true;
+  },
+});
+
+const promote = (
+  data: string,
+  { RestoredTo, UpToDate }: { RestoredTo: string; UpToDate: boolean },
+): Step => ({
+  isAnnounced: true,
+  finding: `The server now has the state of ${RestoredTo}, and its accounts are still suspended.`,
+  remedy: UpToDate
+    ? 'This makes it the real server, stops any other that writes to its repository, and resumes all accounts.'
+    : 'This accepts that later changes are lost, including revocations. Each account must then be resumed.',
+  async run(options) {
+    if (await writeRequest(data, 'PromoteServer', { UpToDate }, options)) return false;
+    const promoted = await callOperator(data, 'PromoteServer', { UpToDate });
+    setPromotionExitCode(promoted);
+    printNotice(describeAccountSteps(promoted, await findStepsTarget(data)).join('\n'));
+    printNotice(NEW_LOG);
+    return true;
+  },
+});
+
+const NEW_LOG =
+  'A new log has begun. Give its key to the witnesses: lockholm audit checkpoint\n' +
+  'If HSMs or volumes are on other machines, restart their hosts and all nodes, as after a restore.';
+
+const beginNewLog = (data: string, problems: readonly string[]): Step => ({
+  finding: problems.join('\n') || 'The server finds nothing wrong with its log.',
+  remedy:
+    'This ends the log, and begins a new one from its events as they are. Tenants’ checks and custody reports will warn of it, ' +
+    'and open requests for approval become void. Run lockholm audit verify first, and keep a copy of the data as evidence.',
+  async run(options) {
+    if (await writeRequest(data, 'BeginNewLog', {}, options)) return false;
+    await callOperator(data, 'BeginNewLog', {});
+    printNotice(NEW_LOG);
+    printNotice('Tell the tenants why: their checks fail until they run them with --accept-loss.');
+    printNotice(
+      'If the data was put back, revoked access works again, so have them repeat their revocations.',
+    );
+    return true;
+  },
+});

@@ -1,0 +1,128 @@
+/**
+ * `lockholm seal rotate`: replaces the root key and the server's internal keys, and waits for the rotation to
+ * finish. With `--stolen`, it also records a compromise, and prints the steps that secure each account.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Command } from 'commander';
+import type { SealState } from '../../../keys/seal/state.ts';
+import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
+import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
+import { askServer, callOperator } from '../../client/operator-client.ts';
+import { addServerOptions } from '../../program/program.ts';
+import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { print, printJson, printNotice } from '../../terminal/output.ts';
+import { describeSecuring, findStepsTarget } from '../account/recovery-steps.ts';
+import { describeUnfinishedRestore } from '../init/stolen/progress.ts';
+import { permitForServer, withPermitOption } from './permit-option.ts';
+import { waitForRenewal } from './renewal.ts';
+import { showChanged } from './show.ts';
+
+const POLL_MS = 200;
+/**
+ * How long to wait for a rotation. The server has no socket while it rotates, so this command cannot
+ * distinguish a rotation from a crash.
+ */
+const WAIT_MS = 15 * 60_000;
+
+const STOLEN_WARNING =
+  'Connections to volumes end, and every account is notified. That cannot be undone.\nTo confirm: lockholm seal rotate';
+const AFTER_THEFT =
+  'The theft is recorded. The attacker still has all access keys and your own KMS keys. Contact your tenants, because the server only writes to their logs.\n' +
+  'The attacker also has the pre-shared keys of any HSM hosts, and could erase their HSMs. Replace those keys: docs/deployment/seal-and-auto-unseal.md#respond-to-a-stolen-seal\n' +
+  'For what remains to be done: lockholm custody report';
+const AFTER_ROUTINE =
+  'An old copy still has all access keys and your own KMS keys. If one may be in other hands: lockholm seal rotate --stolen';
+
+export function registerRotate(seal: Command): void {
+  const command = seal
+    .command('rotate')
+    .summary('Rotate the root key and the server’s internal keys')
+    .description(
+      'Rotate the root key and the server’s internal keys. This replaces the root, domain, row and session keys. An old copy of the seal and data cannot decrypt secrets that are created afterwards.',
+    )
+    .option(
+      '--stolen',
+      'record that the seal and a backup may have been stolen, notify every account in its audit log, and list the remaining steps',
+    )
+    .option('--yes', 'confirm that the server will pause, and that all STS sessions will end')
+    .addHelpText(
+      'after',
+      '\nExit code 3, with --stolen: the theft is recorded, but stolen credentials still work in active accounts.',
+    );
+  addServerOptions(withPermitOption(withRequestOptions(command))).action(async (options) => {
+    const { data, json, yes } = options;
+    if (options.permit) return permitForServer(data, { change: 'rotate' });
+    const input = options.stolen ? { Stolen: true } : {};
+    if (await writeRequest(data, 'RotateSeal', input, options)) return;
+    if (!yes)
+      throw new Failure(
+        'The server serves no requests while it rotates, all STS sessions and import tokens end, and unencrypted volumes get\n' +
+          'new connection keys. Your copy of the seal must be replaced.\n' +
+          (options.stolen ? `${STOLEN_WARNING} --stolen --yes` : 'To confirm: lockholm seal rotate --yes'),
+        EXIT_USAGE,
+      );
+    await followRotation(await callOperator(data, 'RotateSeal', input), data, input, json);
+  });
+}
+
+/** Shows the outcome of `RotateSeal`. A node only writes the new seal, so there is nothing to wait for. */
+export async function followRotation(
+  state: SealState,
+  data: string,
+  { Stolen }: { readonly Stolen?: unknown },
+  json = false,
+): Promise<void> {
+  if (state.Next !== undefined) (json ? printJson : showChanged)(state);
+  else (json ? printJson : showRotated)(await waitForRotation(data));
+  if (!json) print(Stolen ? AFTER_THEFT : AFTER_ROUTINE);
+  if (Stolen) await showUnsecuredAccounts(data, state, json ? printNotice : print);
+}
+
+/** Prints the steps that secure each account. The exit code is 3 unless all of them are suspended. */
+async function showUnsecuredAccounts(data: string, { Next }: SealState, show: typeof print): Promise<void> {
+  const { Theft, Backup, SettingsFile } = await callOperator(data, 'GetStatus', {});
+  if (Theft === undefined)
+    throw new Failure(
+      'The accounts cannot be listed, because the database is damaged. Assume that stolen credentials still work: ' +
+        'run lockholm status, and then lockholm account secure in each account.',
+      EXIT_INCOMPLETE,
+    );
+  const suspended = new Set(Backup.SuspendedAccounts);
+  const accounts = Theft.UnsecuredAccountIds.map((id) => ({ id, isSuspended: suspended.has(id) }));
+  if (accounts.some(({ isSuspended }) => !isSuspended)) process.exitCode = EXIT_INCOMPLETE;
+  const order =
+    Next === undefined ? [] : ['The following steps work only after the rotation is complete on all nodes.'];
+  const steps =
+    (await describeUnfinishedRestore(SettingsFile)) ??
+    describeSecuring(accounts, await findStepsTarget(data));
+  show(['', ...order, ...steps].join('\n'));
+}
+
+async function waitForRotation(data: string): Promise<SealState> {
+  printNotice(
+    'The server is rotating its seal, and the server log shows the progress. After a crash it resumes at the next start.',
+  );
+  const { SealState } = await waitUntilServing(data);
+  await waitForRenewal(data);
+  return SealState;
+}
+
+/** Returns the server's status once it serves requests and no rotation runs. Rejects with Failure. */
+export async function waitUntilServing(data: string): Promise<OperatorOutput<'GetStatus'>> {
+  for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
+    const status = await askServer(data, 'GetStatus', {}).catch(() => undefined);
+    if (status?.SealState.Rotating === false && status.Endpoint !== '') return status;
+  }
+  throw new Failure(
+    'The server has not answered yet. Read the server log, and check later with: lockholm seal show',
+  );
+}
+
+function showRotated(state: SealState): void {
+  showChanged(state);
+  print('\nAn old copy of seal and data cannot decrypt secrets that are created from now on.');
+  for (const { Id } of state.Slots.filter(({ Fixed }) => Fixed))
+    print(
+      `But the key of the slot ${Id} can also unseal the new seal. If others may have it: change it, add the slot again, and rotate.`,
+    );
+}

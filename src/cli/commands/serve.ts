@@ -1,0 +1,229 @@
+/** `lockholm serve`: starts the server, or a key, HSM or volume host, and prints how to use it. */
+
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { type Command, Option } from 'commander';
+import { cloneExports } from '../../base/processes/clone-exports.ts';
+import { childEnvironment } from '../../base/processes/environment.ts';
+import { hardened } from '../../base/processes/hardening.ts';
+import { programFile } from '../../base/program-file.ts';
+import type { RunningServer, ServerSummary } from '../../server/supervisor/running-server.ts';
+import { OLD_CLIENTS, SINGLE_PROGRAMS_ONLY } from '../client/old-clients.ts';
+import { findSettingsFile } from '../installation/settings-file.ts';
+import { type Flags, givenFlags } from '../program/program.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { print, quoteForShell } from '../terminal/output.ts';
+
+/** A setting that can be given on the command line. */
+export interface ServeFlag {
+  readonly key: string;
+  readonly env: string;
+  readonly takes: string;
+  readonly description: string;
+  readonly defaultText: string;
+  readonly isFormer?: true;
+  readonly isObsolete?: true;
+}
+
+/** The functions that main.ts supplies to start a server. Their errors are shown to the user. */
+export interface ServeParts {
+  readonly flags: readonly ServeFlag[];
+  start(flags: Flags): Promise<RunningServer>;
+  /** Returns a function that runs the configured host service until it stops, or undefined for a server. */
+  findMachine(flags: Flags): (() => Promise<void>) | undefined;
+  /** Returns what is wrong with the files that the settings name. */
+  check(flags: Flags): Promise<readonly string[]>;
+}
+
+export function registerServe(program: Command, { flags, start, findMachine, check }: ServeParts): void {
+  const command = program
+    .command('serve')
+    .summary('Start the server or host service')
+    .description(
+      'Start the server, or the host service that --as names. On SIGTERM or Ctrl-C, the server finishes its running requests and its backup, and then stops.',
+    )
+    .option(
+      '--config <file>',
+      'the YAML configuration file, whose keys are the names of these options (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
+    )
+    .option(
+      '--check',
+      'validate the configuration, the seal, the certificates and the init file, without starting the server',
+    );
+  addSettingFlags(command, flags);
+  hideRareFlags(command, flags);
+  command.action(async (_, self) => {
+    const given = givenFlags(self);
+    if (given.check !== undefined) return showCheck(await check(given), given);
+    const runMachine = findMachine(given);
+    if (runMachine !== undefined) return runMachine();
+    const served = await start(given);
+    void served.ready.then(async (summary) => {
+      showReady(summary);
+      await showConsole(summary);
+    });
+    const { exitCode, refusal } = await served.stopped;
+    if (refusal !== undefined) throw new Failure(refusal);
+    process.exitCode = exitCode;
+  });
+}
+
+function showCheck(problems: readonly string[], { config }: Flags): void {
+  if (problems.length > 0) throw new Failure(problems.join('\n'), EXIT_USAGE);
+  const file = findSettingsFile(config);
+  print(`The settings${file === undefined ? '' : ` in ${file}`} and the files that they name are valid.`);
+}
+
+/** The settings that most people need. */
+const COMMON = [
+  'as',
+  'data',
+  'listen',
+  'console-listen',
+  'admin-listen',
+  'tls',
+  'tls-cert',
+  'tls-key',
+  'seal',
+  'backup',
+  'store',
+  'objects',
+  'dev',
+];
+
+function hideRareFlags(command: Command, flags: readonly ServeFlag[]): void {
+  const hide = (isHidden: (flag: ServeFlag) => unknown) =>
+    command.options
+      .filter((option) => flags.some((flag) => flag.key === option.name() && isHidden(flag)))
+      .map((option) => option.hideHelp());
+  const isListed = ({ isFormer, isObsolete }: ServeFlag) => !isFormer && !isObsolete;
+  hide((flag) => !isListed(flag));
+  const rare = hide((flag) => isListed(flag) && !COMMON.includes(flag.key));
+  command.option('--help-all', `also list the other ${rare.length} settings`).on('option:help-all', () => {
+    for (const option of rare) option.hideHelp(false);
+    command.help();
+  });
+}
+
+export function addSettingFlags(command: Command, flags: readonly ServeFlag[]): void {
+  for (const { key, env, takes, description, defaultText } of flags)
+    command.addOption(
+      new Option(`--${key} ${takes}`.trimEnd(), `${description} (${env}; default: ${defaultText})`),
+    );
+}
+
+/** Returns the enrollment hint that an operator's host prints when it starts. */
+export const howToAdmit = (data: string): string =>
+  `To enroll this host on a server: lockholm machine code --data ${quoteForShell(data)}`;
+
+function showReady(served: ServerSummary): void {
+  const { version, endpoint, data, seal, sealBesideData, dev, caBundle } = served;
+  const use = dev ? howToUseDev(endpoint) : howToUse(served);
+  const lines = [`Lockholm ${version} serves ${endpoint} (data: ${data}).`, '', ...use];
+  const exports = cloneExports(data);
+  if (exports !== undefined) lines.push('For the lockholm command, also paste this one:', `  ${exports}`);
+  lines.push(OLD_CLIENTS);
+  if (caBundle !== undefined) {
+    lines.push(
+      '',
+      'To trust its certificate, set the first variable for AWS SDKs and the aws command, the second for Node programs:',
+      `  AWS_CA_BUNDLE=${quoteForShell(caBundle)} aws kms list-keys`,
+      `  NODE_EXTRA_CA_CERTS=${quoteForShell(caBundle)} node YOUR_PROGRAM`,
+      SINGLE_PROGRAMS_ONLY,
+    );
+  }
+  if (sealBesideData && !dev) {
+    lines.push(
+      '',
+      `The seal ${seal} is stored beside the data: anyone with this folder can read everything that it protects.`,
+      'For real data, keep it on another disk or a USB drive, so that the two cannot be stolen together: stop the',
+      'server, move the file, and start again with --seal set to its new path. Or see: lockholm seal add --help',
+    );
+  }
+  if (dev) lines.push('', ...ignoredHooks(), LOCALSTACK_READY);
+  print(lines.join('\n'));
+}
+
+/** Scripts and Testcontainers modules for LocalStack wait for this line. */
+const LOCALSTACK_READY = 'Ready.';
+/** The folders in which a container of LocalStack finds scripts to run at its start. */
+const LOCALSTACK_HOOKS = ['/etc/localstack/init', '/docker-entrypoint-initaws.d'];
+
+const ignoredHooks = (): readonly string[] =>
+  LOCALSTACK_HOOKS.filter((folder) => existsSync(folder)).map(
+    (folder) => `The scripts in ${folder} are not run. See docs/getting-started/testing.md#what-to-change`,
+  );
+
+/**
+ * Prints the console's address, and sends it to the parent process if there is an IPC channel. `npm run up`
+ * waits for that message before it builds the console.
+ */
+async function showConsole(served: ServerSummary): Promise<void> {
+  const { consoleUrl } = served;
+  if (consoleUrl === undefined) return;
+  // Print a sign-in link only under `npm run up`. The output of a service or container is a log, even on a
+  // terminal.
+  const isWatched = process.send !== undefined && process.stdout.isTTY;
+  const link = isWatched ? await signInLink(served).catch(() => undefined) : undefined;
+  print(`\nThe console is at ${consoleUrl}`);
+  print(
+    link
+      ? `This link signs in once, within five minutes:\n  ${link}`
+      : 'For a link that signs you in: lockholm console',
+  );
+  process.send?.({ consoleUrl }, undefined, undefined, () => undefined);
+}
+
+/**
+ * Returns a sign-in link from `lockholm console`, using the access key in the data folder. Rejects if that
+ * key is missing or refused. A child process makes the call, because this process holds the root key and
+ * should not load an API client.
+ */
+async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
+  const env = {
+    ...childEnvironment(),
+    LOCKHOLM_DATA: data,
+    AWS_SHARED_CREDENTIALS_FILE: join(data, 'credentials'),
+    AWS_CONFIG_FILE: join(data, 'config'),
+  };
+  const args = [programFile('main'), 'console', '--endpoint-url', endpoint];
+  // Run in `/`, so that no lockholm.yaml is picked up. One in the current folder may be valid only with the
+  // server's flags, and the API process could write one into the data folder.
+  const { stdout } = await promisify(execFile)(process.execPath, hardened(args), { env, cwd: '/' });
+  return stdout.trim();
+}
+
+const howToUseDev = (endpoint: string): readonly string[] => [
+  'With --dev it accepts every access key and checks no signature: never keep real data here. For example:',
+  `  export AWS_ENDPOINT_URL=${endpoint} AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test`,
+  // The JavaScript SDK reads only AWS_REGION, and boto3 only AWS_DEFAULT_REGION.
+  '  export AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1',
+  '  aws kms create-key',
+];
+
+function howToUse({ data, seal, endpoint, login }: ServerSummary): readonly string[] {
+  const credentials = join(data, 'credentials');
+  const config = join(data, 'config');
+  if (!existsSync(credentials) || !existsSync(config)) {
+    if (login !== undefined) return [`To use it, sign in: ${login}`];
+    return [
+      `To make an access key: lockholm account create-access-key 000000000000 --data ${quoteForShell(data)}`,
+    ];
+  }
+  // The API process can write both files, and an AWS client would run a `credential_process` in either. So
+  // recommend the files only if the seal is in the data folder, where that process can read it anyway.
+  if (dirname(seal) !== data) {
+    return [
+      `To use it, enter the access key from ${credentials} here, then for example: aws kms create-key`,
+      `  export AWS_PROFILE=lockholm AWS_ENDPOINT_URL=${quoteForShell(endpoint)}`,
+      '  aws configure --profile lockholm',
+    ];
+  }
+  return [
+    'To use it, paste these two lines into a shell, then for example: aws kms create-key',
+    `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(credentials)}`,
+    `  export AWS_CONFIG_FILE=${quoteForShell(config)}`,
+  ];
+}

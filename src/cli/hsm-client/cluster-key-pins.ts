@@ -1,0 +1,106 @@
+/**
+ * Pins the keys of HSM clusters for this user, much as SSH pins host keys. A cluster key certifies the
+ * cluster's HSMs. Clusters that started from the same first key form a family. See
+ * docs/internals/decisions/cluster-key.md.
+ *
+ * An impostor can choose its cluster id, and may hold the first key of another family. So pins are looked up
+ * by cluster id, by family and by address.
+ */
+import { readdir, readFile } from 'node:fs/promises';
+import type { HsmPeer } from '../../keys/hsm/client/trust.ts';
+import { untrustedBecause } from '../../keys/hsm/protocol/chain.ts';
+import { statePath, writePrivateFile } from '../installation/user-state.ts';
+import { printNotice } from '../terminal/output.ts';
+import type { Selection } from './selection.ts';
+
+const CLUSTER_ID = /^cluster-[0-9a-zA-Z]+$/;
+const FOLDER = 'cluster-keys';
+/**
+ * The pins that could not be saved, by file name. They still protect this process, which may be a
+ * long-running bridge.
+ */
+const unsaved = new Map<string, string>();
+
+/** The fingerprints of a cluster's current key and of its first key (`family`). */
+interface Pin {
+  readonly key: string;
+  readonly family: string;
+}
+
+/**
+ * Checks an HSM against the pins, and then pins its cluster key if the HSM is unlocked. A first contact is
+ * trusted only while the certificates are valid, because an expired CA's key may have leaked.
+ * @throws HsmError `untrusted` unless the HSM is certified by `given.clusterKey` or, without that, by a
+ *   pinned key or one of its successors.
+ */
+export async function checkPins(
+  peer: HsmPeer,
+  address: string,
+  given: Pick<Selection, 'clusterId' | 'clusterKey'>,
+): Promise<void> {
+  const [shown = ''] = peer.clusterKeys;
+  const addressFile = `at-${encodeURIComponent(address)}`;
+  const [pins, lastThere] = await Promise.all([readPins(), read(addressFile)]);
+  const isTrusted =
+    given.clusterKey === undefined
+      ? isUnderPins(peer, pins, given.clusterId ?? lastThere)
+      : given.clusterKey === shown;
+  if (!isTrusted || !CLUSTER_ID.test(peer.clusterId)) throw untrustedBecause('not-pinned');
+  if (peer.isExpired && given.clusterKey === undefined && pinsOfFamily(peer, pins).length === 0)
+    throw untrustedBecause('expired-and-not-pinned');
+  if (peer.locked) return;
+  if (shown !== pins.get(peer.clusterId)?.key) await savePin(peer, shown);
+  if (lastThere !== peer.clusterId) await save(addressFile, peer.clusterId);
+}
+
+const pinsOfFamily = ({ clusterKeys }: HsmPeer, pins: ReadonlyMap<string, Pin>): readonly Pin[] =>
+  [...pins.values()].filter(({ family }) => family === clusterKeys.at(-1));
+
+function isUnderPins(peer: HsmPeer, pins: ReadonlyMap<string, Pin>, expected = '') {
+  const { clusterId, clusterKeys } = peer;
+  const isUnder = ({ key }: Pin): boolean => clusterKeys.includes(key);
+  // A pin of the first key is not binding, because a cluster can be reinitialized with another until it is
+  // activated.
+  const binding = [clusterId, expected].flatMap((id) => pins.get(id) ?? []).filter((p) => p.key !== p.family);
+  const related = pinsOfFamily(peer, pins);
+  return binding.every(isUnder) && (related.length === 0 || related.some(isUnder));
+}
+
+/** Pins a cluster key. Never rejects, because the caller may still have to show an unlock code. */
+export async function savePin({ clusterId, clusterKeys }: HsmPeer, clusterKey: string): Promise<void> {
+  if (CLUSTER_ID.test(clusterId)) await save(clusterId, `${clusterKey} ${clusterKeys.at(-1)}`);
+}
+
+async function save(name: string, line: string): Promise<void> {
+  try {
+    await writePrivateFile(statePath(FOLDER, name), `${line}\n`);
+    unsaved.delete(name);
+  } catch {
+    if (unsaved.size === 0)
+      printNotice(
+        `The cluster key cannot be pinned in ${statePath(FOLDER)}. Pass --cluster-key to every command.`,
+      );
+    unsaved.set(name, line);
+  }
+}
+
+/** Reads a pin file, or returns undefined if there is none. `save` reports an unusable folder. */
+async function read(name: string): Promise<string | undefined> {
+  if (!(await names()).includes(name)) return undefined;
+  return unsaved.get(name) ?? (await readFile(statePath(FOLDER, name), 'utf8')).trim();
+}
+
+const names = async (): Promise<readonly string[]> => [
+  ...unsaved.keys(),
+  ...(await readdir(statePath(FOLDER)).catch(() => [])),
+];
+
+/** Returns the pins by cluster id. */
+async function readPins(): Promise<ReadonlyMap<string, Pin>> {
+  const pins = new Map<string, Pin>();
+  for (const id of (await names()).filter((name) => CLUSTER_ID.test(name))) {
+    const [key = '', family = ''] = (await read(id))?.split(' ') ?? [];
+    pins.set(id, { key, family });
+  }
+  return pins;
+}

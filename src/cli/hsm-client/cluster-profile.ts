@@ -1,0 +1,102 @@
+/**
+ * Cluster profiles: a user's saved addresses, trust anchor and file paths for an HSM cluster, so that
+ * `lockholm hsm` commands need fewer options. A profile contains no secret. See
+ * docs/kms/cloudhsm-clusters.md, "Saved profiles".
+ */
+import { existsSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
+import { readFileIfExists } from '../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../base/files/missing-files.ts';
+import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
+import { askServer } from '../client/operator-client.ts';
+import { readState, statePath, writePrivateFile, writeState } from '../installation/user-state.ts';
+import { Failure } from '../terminal/failure.ts';
+
+export interface ClusterProfile {
+  readonly clusterId: string;
+  /** Addresses, as `host:port`. */
+  readonly hsms: readonly string[];
+  /** The name of its key store, and the URL of that store's server. */
+  readonly keyStore?: string;
+  readonly server?: string;
+  /** The HSMs' host name as the user gave it. It overrides the one that the server reports. */
+  readonly host?: string | undefined;
+  /** Absolute paths. The files may be missing, because the user can store them offline. */
+  readonly passwordFile?: string | undefined;
+  readonly unlockCodeFile?: string | undefined;
+  /** The address of the HSM that holds the user's latest request for approval. It is tried first. */
+  readonly preferredHsm?: string;
+  /** Set from before the activation until the unlock code is stored. */
+  readonly isActivating?: boolean;
+}
+
+export const ADMIN = 'admin';
+const CLUSTER_ID = /^cluster-[0-9a-zA-Z]+$/;
+
+/** Returns the id, or throws a Failure if it is malformed. Ids come from servers and become file names. */
+export function requireClusterId(id: string | undefined): string {
+  if (id === undefined || !CLUSTER_ID.test(id)) throw new Failure(`${id} is not the id of a cluster.`);
+  return id;
+}
+
+const pathOf = (clusterId: string, name: string): string =>
+  statePath('clusters', requireClusterId(clusterId), name);
+export const anchorPath = (clusterId: string): string => pathOf(clusterId, 'customerCA.crt');
+
+export const readClusterProfile = (clusterId: string): Promise<ClusterProfile | undefined> =>
+  readState(pathOf(clusterId, 'profile.json'));
+
+export async function saveClusterProfile(profile: ClusterProfile): Promise<ClusterProfile> {
+  await writeState(pathOf(profile.clusterId, 'profile.json'), profile);
+  return profile;
+}
+
+/** Changes the profile, if the cluster has one. */
+export async function updateClusterProfile(
+  clusterId: string,
+  change: Partial<ClusterProfile>,
+): Promise<void> {
+  const profile = await readClusterProfile(clusterId).catch(() => undefined);
+  if (profile !== undefined) await saveClusterProfile({ ...profile, ...change });
+}
+
+export async function listClusterProfiles(): Promise<readonly ClusterProfile[]> {
+  const names = (await readdir(statePath('clusters')).catch(ignoreMissing)) ?? [];
+  const profiles = await Promise.all(names.filter((name) => CLUSTER_ID.test(name)).map(readClusterProfile));
+  return profiles.filter((profile) => profile !== undefined);
+}
+
+/**
+ * Records an HSM that `anchor` has authenticated. This never replaces a saved anchor, because any CA can
+ * claim any id.
+ */
+export async function rememberHsm(clusterId: string, anchor: string, address: string): Promise<void> {
+  try {
+    const saved = await readFileIfExists(anchorPath(clusterId));
+    if (saved === undefined) await writePrivateFile(anchorPath(clusterId), anchor);
+    else if (saved !== anchor) return;
+    const profile: ClusterProfile = (await readClusterProfile(clusterId)) ?? { clusterId, hsms: [] };
+    if (!profile.hsms.includes(address))
+      await saveClusterProfile({ ...profile, hsms: [...profile.hsms, address] });
+  } catch {
+    // Without a writable home folder, the user has to repeat the options.
+  }
+}
+
+/**
+ * Replaces the saved trust anchor after a renewal, if it equals `former`. The former anchor is kept beside
+ * it.
+ */
+export async function replaceSavedAnchor(clusterId: string, former: string, next: string): Promise<void> {
+  if ((await readFileIfExists(anchorPath(clusterId)).catch(() => undefined)) !== former) return;
+  await writePrivateFile(pathOf(clusterId, `customerCA-until-${Date.now()}.crt`), former);
+  await writePrivateFile(anchorPath(clusterId), next);
+}
+
+/** Returns the path if there is such a file. */
+export const existingFile = (path: string | undefined): string | undefined =>
+  path !== undefined && existsSync(path) ? path : undefined;
+
+/** The clusters of the server on the folder `data`, if this user can reach its socket. */
+export const localClusters = async (data: string): Promise<HsmClusters['Clusters']> =>
+  (await askServer(data, 'ListHsmClusters', {}))?.Clusters ?? [];

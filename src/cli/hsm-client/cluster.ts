@@ -1,0 +1,162 @@
+/**
+ * Helpers for the HSM cluster behind a custom key store. They describe the cluster through the CloudHSM API,
+ * and log in to its HSMs as their administrator.
+ */
+
+import { DEVICE_TAG } from '../../base/aws/device-tag.ts';
+import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
+import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
+import { randomPassword } from '../../keys/hsm/client/password.ts';
+import { userRoles } from '../../keys/hsm/protocol/values.ts';
+import { isOwnAddress } from '../../keys/hsm-host/own-address.ts';
+import type { ApiClient } from '../client/api-client.ts';
+import { allPages, poll, showStep, type TaskOptions } from '../client/task.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { quoteForShell } from '../terminal/output.ts';
+import {
+  ADMIN,
+  anchorPath,
+  type ClusterProfile,
+  existingFile,
+  readClusterProfile,
+} from './cluster-profile.ts';
+import { type Credentials, credentials, type HsmSession, withSession } from './login.ts';
+import { parseAddress, type Selection } from './selection.ts';
+
+export async function describeCluster(api: ApiClient, id: string): Promise<cloudhsm.Cluster> {
+  const { Clusters: [cluster] = [] } = await api.call(cloudhsm, 'DescribeClusters', {
+    Filters: { clusterIds: [id] },
+  });
+  if (cluster === undefined) throw new Failure(`The cluster ${id} no longer exists.`);
+  return cluster;
+}
+
+/** Returns the name of the hardware HSM that stores the cluster's keys, if any. */
+export const deviceOf = ({ TagList }: cloudhsm.Cluster): string | undefined =>
+  TagList?.find(({ Key }) => Key === DEVICE_TAG)?.Value;
+
+export const listClusters = (api: ApiClient): Promise<readonly cloudhsm.Cluster[]> =>
+  allPages(async (NextToken) => {
+    const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
+    return [page.Clusters, page.NextToken];
+  });
+
+export const awaitCluster = (api: ApiClient, id: string, isReady: (cluster: cloudhsm.Cluster) => boolean) =>
+  poll(
+    () => describeCluster(api, id),
+    (cluster) =>
+      isReady(cluster)
+        ? undefined
+        : [`The cluster ${id} is ${cluster.State}.`, ...(cluster.Hsms ?? []).map(hsmText)].join('\n'),
+  );
+
+export const hsmText = ({ HsmId, State, StateMessage = '' }: cloudhsm.Hsm): string =>
+  `${HsmId} is ${State}. ${StateMessage}`;
+
+/**
+ * Returns the address of an HSM that no certificate authenticates yet. A hostile server could report an HSM
+ * that it controls, so the address must be on this machine, or on `host`, which the user named.
+ */
+export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress {
+  const reported = parseAddress(EniIp);
+  if (host !== undefined) return onNamedHost(reported, host);
+  if (reported.host === 'localhost' || isOwnAddress(reported.host)) return reported;
+  throw new Failure(
+    `The server reports an HSM on ${reported.host}. The machine of the HSMs gets all keys, so name the one that you ` +
+      'expect: run the command again with --hsms-on HOST, or HOST,HOST for two.',
+    EXIT_USAGE,
+  );
+}
+
+/**
+ * Applies `--hsms-on`. A single host replaces the reported one, and a comma-separated list must contain it.
+ */
+function onNamedHost(reported: HsmAddress, named: string): HsmAddress {
+  const hosts = named.split(',');
+  if (hosts.length === 1) return { ...reported, host: named };
+  if (hosts.includes(reported.host)) return reported;
+  throw new Failure(`The server reports an HSM on ${reported.host}, which is not one of ${named}.`);
+}
+
+/**
+ * Returns the cluster's saved profile, or throws a Failure. The trust anchor that the server reports is never
+ * used instead, because a hostile server could then receive the administrator's password.
+ */
+export async function requireProfile(clusterId: string): Promise<ClusterProfile> {
+  const profile = await readClusterProfile(clusterId);
+  if (profile !== undefined) return profile;
+  throw new Failure(
+    `No profile is saved for ${clusterId}: it was set up elsewhere. To save one, run lockholm hsm info with its ` +
+      '--trust-anchor and --hsm.',
+  );
+}
+
+/** Selects the cluster's HSMs. The saved CA authenticates them, so their addresses need not be trusted. */
+export async function selectHsms(
+  api: ApiClient,
+  { clusterId, host }: ClusterProfile,
+  data: string,
+): Promise<Selection> {
+  const { Hsms = [] } = await describeCluster(api, clusterId);
+  if (Hsms.length === 0)
+    throw new Failure(`The cluster ${clusterId} has no HSM. See "Backups" in docs/kms/cloudhsm-clusters.md.`);
+  const hsm = Hsms.map(({ EniIp = '' }) => ({
+    ...parseAddress(EniIp),
+    ...(host?.includes(',') === false && { host }),
+  }));
+  return { hsm, clusterId, data, trustAnchor: anchorPath(clusterId) };
+}
+
+/** Runs `work` in a session of the cluster's administrator. */
+export type AsAdmin = <T>(work: (hsm: HsmSession) => Promise<T>) => Promise<T>;
+
+/**
+ * Returns a function that opens administrator sessions. The password is read once, when it is first needed.
+ */
+export function adminSessions(
+  api: ApiClient,
+  name: string,
+  clusterId: string,
+  options: TaskOptions & { readonly user?: string; readonly passwordFile?: string },
+): AsAdmin {
+  const { user = ADMIN, data } = options;
+  let who: Credentials | undefined;
+  return async (work) => {
+    const profile = await requireProfile(clusterId);
+    const selection = await selectHsms(api, profile, data);
+    const passwordFile =
+      options.passwordFile ?? (user === ADMIN ? savedPassword(profile, api, name) : undefined);
+    who ??= await credentials({ ...selection, user, ...(passwordFile !== undefined && { passwordFile }) });
+    return withSession(selection, who, work);
+  };
+}
+
+/**
+ * Returns the saved password file, if it was saved for this key store and server. The server reports which
+ * cluster a store uses, and a hostile one could name another cluster to get it connected.
+ */
+function savedPassword(
+  { clusterId, keyStore, server, passwordFile }: ClusterProfile,
+  api: ApiClient,
+  name: string,
+): string | undefined {
+  const file = existingFile(passwordFile);
+  if (file === undefined || (keyStore === name && server === api.endpoint.origin)) return file;
+  throw new Failure(
+    `The server names ${clusterId}, which you created for the key store ${keyStore} at ${server}. ` +
+      `If that store was renamed or moved, add --password-file ${quoteForShell(file)}`,
+  );
+}
+
+/**
+ * Creates `kmsuser` or resets its password, and returns the password. It is not saved, because KMS replaces
+ * it.
+ */
+export async function resetKmsUser({ connection }: HsmSession): Promise<string> {
+  showStep('Setting the password with which KMS logs in to the HSMs');
+  const login = { user: 'kmsuser', password: randomPassword() };
+  const { users } = await connection.call('listUsers', {});
+  if (users.some(({ user }) => user === login.user)) await connection.call('changePassword', login);
+  else await connection.call('createUser', { ...login, role: userRoles.indexOf('crypto-user') });
+  return login.password;
+}

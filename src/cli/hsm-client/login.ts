@@ -1,0 +1,115 @@
+/**
+ * Reads an HSM user's credentials, and logs a `lockholm hsm` command in. Every command logs in separately.
+ * Sessions end with the command, and are never stored.
+ */
+
+import { Option } from 'commander';
+import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
+import { proveUnlockCode } from '../../keys/hsm/client/unlock.ts';
+import { HsmError } from '../../keys/hsm/protocol/errors.ts';
+import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '../../server/settings/hsm-variables.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
+import { readSecret } from '../terminal/secret-input.ts';
+import { type ConnectedHsm, withAnyHsm } from './connect.ts';
+import { rememberGeneration } from './generations.ts';
+import { addHsmOptions, type Selection } from './selection.ts';
+
+export type LoginOptions = Selection & OptionsOf<typeof addLoginOptions>;
+
+/** Adds the type of `pin`, which `applyCloudHsmVariables` sets from CLOUDHSM_PIN. */
+const withPin = setElsewhere<{ pin?: Pick<Credentials, 'password' | 'role'> }>();
+
+export interface HsmSession extends ConnectedHsm {
+  readonly connection: HsmConnection;
+  readonly user: string;
+  readonly role: UserRole;
+}
+
+/** Adds the options that select HSMs and supply credentials. */
+export const addLoginOptions = optionGroup((command) =>
+  withPin(addHsmOptions(command))
+    .addOption(new Option('--user <name>', 'the HSM user to log in as').env(HSM_USER))
+    .option(
+      '--password-file <file>',
+      `a file with the user’s password, or - to read a line from standard input (${HSM_PASSWORD}; default: prompt)`,
+    )
+    .option(
+      '--with-unlock-code <file>',
+      'a file with the unlock code, to skip the delay after failed logins',
+    ),
+);
+
+/** Logs in to the first selected HSM that is unlocked, runs `work`, and disconnects. */
+export const withSession = <T>(
+  selection: Selection,
+  who: Credentials,
+  work: (hsm: HsmSession) => Promise<T>,
+): Promise<T> => withAnyHsm(selection, async (hsm) => work(await login(hsm, who)));
+
+/** Like `withSession`, with the credentials that the options specify. */
+export async function withUserSession<T>(
+  options: LoginOptions,
+  work: (hsm: HsmSession) => Promise<T>,
+): Promise<T> {
+  return withSession(options, await credentials(options), work);
+}
+
+export interface Credentials {
+  readonly user: string;
+  readonly password: string;
+  readonly unlockCode?: string;
+  /** The role that the user is expected to have. */
+  readonly role?: string;
+}
+
+/**
+ * Reads the user name, the password and the optional unlock code. Prompts for the password if it was not
+ * supplied.
+ */
+export async function credentials(options: LoginOptions): Promise<Credentials> {
+  const { user, passwordFile, withUnlockCode: codeFile } = options;
+  if (user === undefined) throw new Failure(`Specify a user: --user NAME (or ${HSM_USER}).`, EXIT_USAGE);
+  const given = (passwordFile === undefined && options.pin) || {
+    password: await readSecret({
+      name: 'password',
+      option: '--password-file',
+      file: passwordFile,
+      variable: HSM_PASSWORD,
+      question: `Password of ${user}`,
+      twice: false,
+    }),
+  };
+  if (codeFile === undefined) return { user, ...given };
+  const unlockCode = await readSecret({
+    name: 'unlock code',
+    option: '--with-unlock-code',
+    file: codeFile,
+    variable: HSM_UNLOCK_CODE,
+    question: 'Unlock code',
+    twice: false,
+  });
+  return { user, ...given, unlockCode };
+}
+
+/**
+ * Logs in, and records the HSM's generation to detect a later rollback. Rejects with a Failure for a wrong
+ * password.
+ */
+export async function login(
+  hsm: ConnectedHsm,
+  { user, password, unlockCode, role: expected }: Credentials,
+): Promise<HsmSession> {
+  if (unlockCode !== undefined) await proveUnlockCode(hsm.connection, unlockCode);
+  try {
+    const { role } = await hsm.connection.call('login', { user, password, alone: false });
+    if (expected !== undefined && expected !== userRoles[role])
+      throw new Failure(`CLOUDHSM_ROLE is ${expected}, but ${user} has the role ${userRoles[role]}.`);
+    await rememberGeneration(hsm.connection);
+    return { ...hsm, user, role: userRoles[role] ?? 'appliance' };
+  } catch (error) {
+    if (!(error instanceof HsmError) || error.code !== 'wrong-credential') throw error;
+    throw new Failure(`${hsm.where}: The password is wrong, or there is no user ${user}.`, undefined, error);
+  }
+}

@@ -1,0 +1,32 @@
+/** Reads the new password of an HSM user. */
+
+import { HSM_NEW_PASSWORD } from '../../server/settings/hsm-variables.ts';
+import { type OptionsOf, optionGroup } from '../terminal/options.ts';
+import { passwordOption, readSecret } from '../terminal/secret-input.ts';
+
+/** Adds `--new-password-file`. */
+export const addNewPasswordOptions = optionGroup((command) =>
+  command
+    .addOption(passwordOption('newPasswordFile'))
+    .option(
+      '--new-password-file <file>',
+      `a file with the new password, or - to read the next line from standard input (${HSM_NEW_PASSWORD}; default: prompt)`,
+    ),
+);
+
+export type NewPasswordOptions = OptionsOf<typeof addNewPasswordOptions>;
+
+/** Reads the new password from a file or the environment, or else prompts for it twice. */
+export const newPassword = (
+  { newPasswordFile: file, password: argument }: NewPasswordOptions,
+  user: string,
+): Promise<string> =>
+  readSecret({
+    name: 'new password',
+    option: '--new-password-file',
+    file,
+    argument,
+    variable: HSM_NEW_PASSWORD,
+    question: `New password for ${user} (7 to 32 characters)`,
+    twice: true,
+  });

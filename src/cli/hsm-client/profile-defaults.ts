@@ -1,0 +1,110 @@
+/**
+ * Fills in the options that a `lockholm hsm` command was not given, from the saved profile of its cluster.
+ */
+import type { CommandUnknownOpts } from 'commander';
+import { addressText } from '../../keys/hsm/client/address.ts';
+import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
+import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import {
+  ADMIN,
+  anchorPath,
+  type ClusterProfile,
+  existingFile,
+  listClusterProfiles,
+  localClusters,
+} from './cluster-profile.ts';
+import type { LoginOptions } from './login.ts';
+import { parseAddress } from './selection.ts';
+
+type Given = Partial<LoginOptions> & {
+  readonly data: string;
+  readonly keyStore?: string;
+  readonly joining?: HsmAddress;
+};
+type Clusters = HsmClusters['Clusters'];
+
+/**
+ * Sets the missing options from the saved profile. The profile is ignored if the user supplies a trust
+ * anchor, so that saved secrets go only to HSMs of the saved CA.
+ */
+export async function applyClusterProfile(command: CommandUnknownOpts): Promise<void> {
+  if (!command.options.some(({ long }) => long === '--hsm')) return;
+  const given = command.opts() as Given;
+  // The saved CA does not authenticate an HSM that is trusted by `--identity`, so the saved unlock code is
+  // not used.
+  if (command.name() === 'unlock' && given.identity !== undefined) return;
+  const defaults = {
+    user: isForAdmin(command) ? ADMIN : undefined,
+    ...(given.trustAnchor === undefined && (await savedOptions(command, given))),
+  };
+  for (const [name, value] of Object.entries(defaults))
+    if (value !== undefined && command.getOptionValue(name) === undefined)
+      command.setOptionValue(name, value);
+}
+
+/**
+ * Whether a command defaults to the administrator's saved credentials. Key commands need a crypto user, and
+ * `zeroize` is excluded so that it never erases a cluster by default.
+ */
+function isForAdmin(command: CommandUnknownOpts | null): boolean {
+  if (command === null) return true;
+  return !['key', 'crypto', 'zeroize'].includes(command.name()) && isForAdmin(command.parent);
+}
+
+async function savedOptions(command: CommandUnknownOpts, given: Given) {
+  const local = await localClusters(given.data);
+  const { clusterId, hsms, host, passwordFile, unlockCodeFile } = selectProfile(
+    await listClusterProfiles(),
+    given,
+    local,
+  );
+  // The local server also has the addresses of HSMs that were replaced since the profile was saved.
+  const isLookedUp = host === undefined && local.some(({ ClusterId }) => ClusterId === clusterId);
+  const usesPassword =
+    isForAdmin(command) &&
+    (given.user ?? ADMIN) === ADMIN &&
+    !process.env[HSM_PASSWORD] &&
+    given.pin === undefined;
+  const usesCode = command.name() === 'unlock' && !process.env[HSM_UNLOCK_CODE];
+  return {
+    clusterId,
+    trustAnchor: anchorPath(clusterId),
+    hsm: isLookedUp || hsms.length === 0 ? undefined : hsms.map(parseAddress),
+    passwordFile: usesPassword ? existingFile(passwordFile) : undefined,
+    unlockCodeFile: usesCode ? existingFile(unlockCodeFile) : undefined,
+  };
+}
+
+function selectProfile(all: readonly ClusterProfile[], given: Given, local: Clusters): ClusterProfile {
+  const addresses = [given.hsm ?? given.joining ?? []].flat().map(addressText);
+  const onServer = ({ clusterId }: ClusterProfile) => local.find(({ ClusterId }) => ClusterId === clusterId);
+  const hasAddress = (profile: ClusterProfile): boolean =>
+    (
+      onServer(profile)?.Hsms.map(({ Address: host, Port: port }) => addressText({ host, port })) ??
+      profile.hsms
+    ).some((address) => addresses.includes(address));
+  const named = all.filter(
+    ({ clusterId, keyStore }) =>
+      clusterId === (given.clusterId ?? clusterId) && keyStore === (given.keyStore ?? keyStore),
+  );
+  const [first, ...others] = prefer(prefer(named, hasAddress), onServer);
+  if (first === undefined)
+    throw new Failure(
+      'No profile is saved for this cluster. Name its CA and an HSM once: --trust-anchor customerCA.crt --hsm HOST:PORT',
+      EXIT_USAGE,
+    );
+  if (others.length === 0) return first;
+  const choices = [first, ...others].map(
+    ({ clusterId, keyStore }) =>
+      `--cluster-id ${clusterId}${keyStore === undefined ? '' : `  # key store ${keyStore}`}`,
+  );
+  throw new Failure(
+    `Several clusters have a saved profile. Add one of these:\n  ${choices.join('\n  ')}`,
+    EXIT_USAGE,
+  );
+}
+
+const prefer = <T>(all: readonly T[], test: (item: T) => unknown): readonly T[] =>
+  all.some(test) ? all.filter(test) : all;

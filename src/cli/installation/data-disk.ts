@@ -1,0 +1,19 @@
+/** Finds out whether a file is on the same disk as the server's data. */
+import { shareDisk } from '../../base/files/disks.ts';
+import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+
+/**
+ * Returns a folder that is on the same disk as `path` and has data that the seal decrypts, if any. The data
+ * folder of a cluster node does not count, because it has no keys.
+ */
+export function findDataBeside(
+  path: string,
+  { data, hsmFiles, store, backup }: Settings,
+): string | undefined {
+  const folders = [
+    ...(store === null ? [data, hsmFiles ?? data] : []),
+    ...(backup === null || isBucketUrl(backup) ? [] : [backup]),
+  ];
+  return folders.find((folder) => shareDisk(path, folder));
+}

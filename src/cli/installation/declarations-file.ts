@@ -1,0 +1,126 @@
+/**
+ * Edits the YAML configuration file while preserving its other content, including comments. It sets settings,
+ * and replaces declared facts: statements for the custody report that the server cannot detect, such as who
+ * hosts it.
+ */
+
+import { readFile } from 'node:fs/promises';
+import { type Document, isMap, isSeq, parseDocument } from 'yaml';
+import { replaceFileDurably } from '../../base/files/durable-file.ts';
+import { rewriteFile } from '../../base/files/rewrite-file.ts';
+import { renamingOf } from '../../server/settings/renamed.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+
+/** An item of the setting `facts`, without its author and date. */
+export type DeclaredItem = Readonly<Record<string, string>>;
+
+export interface Replacement {
+  /**
+   * Patterns for earlier answers to the same question. A fact that has all fields of a pattern is removed.
+   */
+  readonly instead: readonly DeclaredItem[];
+  readonly facts: readonly DeclaredItem[];
+}
+
+export interface DeclaredBy {
+  readonly by: string;
+  /** ISO 8601. */
+  readonly at: string;
+}
+
+/**
+ * A configuration file that is edited in memory until `write` is called. A missing file is treated as empty.
+ */
+export class DeclarationsFile {
+  readonly path: string;
+  readonly #document: Document;
+  readonly isNew: boolean;
+
+  /** `text` is undefined for a file that does not exist yet. */
+  constructor(path: string, text: string | undefined) {
+    this.path = path;
+    this.isNew = text === undefined;
+    this.#document = parseDocument(text ?? '');
+    const [error] = this.#document.errors;
+    const { contents } = this.#document;
+    const facts = this.#document.get('facts');
+    if (error !== undefined) throw new Failure(`${path} is not valid YAML: ${error.message}`, EXIT_USAGE);
+    if ((contents !== null && !isMap(contents)) || (facts !== undefined && !isSeq(facts)))
+      throw new Failure(
+        `${path} is not a configuration file: it must be a map, and facts must be a list.`,
+        EXIT_USAGE,
+      );
+  }
+
+  static async open(path: string): Promise<DeclarationsFile> {
+    const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return undefined;
+      throw new Failure(`${path} cannot be read: ${error.message}`, EXIT_USAGE, error);
+    });
+    return new DeclarationsFile(path, text);
+  }
+
+  get facts(): readonly DeclaredItem[] {
+    const facts = this.#document.get('facts');
+    return isSeq(facts) ? (facts.toJS(this.#document) as readonly DeclaredItem[]) : [];
+  }
+
+  /** Replaces earlier answers. A fact that is declared again keeps its original author and date. */
+  replace({ instead, facts }: Replacement, { by, at }: DeclaredBy): void {
+    const before = this.facts;
+    const isReplaced = (known: DeclaredItem) => instead.some((one) => hasAll(known, one));
+    const stays = facts.filter((fact) =>
+      before.some((known) => (isReplaced(known) ? hasAll : isKnown)(known, fact)),
+    );
+    for (const [index, known] of [...before.entries()].reverse())
+      if (isReplaced(known) && !stays.some((fact) => hasAll(known, fact)))
+        this.#document.deleteIn(['facts', index]);
+    for (const fact of facts.filter((one) => !stays.includes(one))) {
+      if (!this.#document.has('facts')) this.#document.set('facts', this.#document.createNode([]));
+      const item = { ...fact, 'declared-by': by, 'declared-at': at };
+      this.#document.addIn(['facts'], this.#document.createNode(item, { flow: true }));
+    }
+  }
+
+  /** Sets a setting other than `facts`, and removes the line with its former name. */
+  set(key: string, value: string): void {
+    const renaming = renamingOf(key);
+    if (renaming !== undefined) this.delete(renaming.former.key);
+    this.#document.set(key, value);
+  }
+
+  /** Sets a setting that is a list of records, with one line for each. */
+  setList(key: string, items: readonly object[]): void {
+    const lines = items.map((item) => this.#document.createNode(item, { flow: true }));
+    this.#document.set(key, this.#document.createNode(lines));
+  }
+
+  has(key: string): boolean {
+    return this.#document.has(key);
+  }
+
+  /** Removes a setting, so that its default applies. */
+  delete(key: string): void {
+    if (this.#document.has(key)) this.#document.delete(key);
+  }
+
+  get text(): string {
+    return this.#document.toString({ lineWidth: 0 });
+  }
+
+  /** Writes the file. It keeps its owner, group and mode, because the server may run as another user. */
+  async write(): Promise<void> {
+    await (this.isNew ? replaceFileDurably(this.path, this.text, 0o600) : rewriteFile(this.path, this.text));
+  }
+}
+
+/**
+ * Whether `known` already states `fact`. A party is described once, so `party` facts are compared by name
+ * only.
+ */
+const isKnown = (known: DeclaredItem, fact: DeclaredItem): boolean =>
+  hasAll(known, fact.fact === 'party' ? { fact: 'party', party: fact.party ?? '' } : fact);
+
+/** Whether a fact has every field of `wanted`, with the same value. */
+export const hasAll = (fact: DeclaredItem, wanted: DeclaredItem): boolean =>
+  Object.entries(wanted).every(([name, value]) => fact[name] === value);

@@ -1,0 +1,129 @@
+/**
+ * Finds the configuration file for the server and the CLI. A configuration can name programs to run, so a
+ * file that was not named explicitly is used only if an attacker could not have planted it.
+ */
+
+import { lstatSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { realpath } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { parse } from 'yaml';
+import { isWithin } from '../../base/files/disks.ts';
+import { SettingsError } from '../../server/settings/problems.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+
+export const DEFAULT_FILE = 'lockholm.yaml';
+export const SYSTEM_FILE = '/etc/lockholm.yaml';
+
+/** Returns the result of `read`, and converts its SettingsError into a Failure. */
+export function asUsageError<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof SettingsError ? new Failure(error.message, EXIT_USAGE, error) : error;
+  }
+}
+
+/**
+ * Returns the path of the link to the configuration file that `lockholm init` wrote for this user. See the
+ * XDG Base Directory Specification, "XDG_CONFIG_HOME".
+ */
+export const userSettingsLink = (): string =>
+  resolve(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'lockholm', DEFAULT_FILE);
+
+/**
+ * Returns the paths at which `lockholm init` installs a configuration file. A user may have no home folder.
+ */
+export const installedPlaces = (): readonly string[] =>
+  process.env.XDG_CONFIG_HOME || process.env.HOME ? [userSettingsLink(), SYSTEM_FILE] : [SYSTEM_FILE];
+
+/**
+ * Returns the configuration file: `--config`, LOCKHOLM_CONFIG, or ./lockholm.yaml. The last is ignored unless
+ * it belongs to this user or to root.
+ * @throws Failure if a server's API process could have written ./lockholm.yaml.
+ */
+export function findSettingsFile(flag: string | undefined, env = process.env): string | undefined {
+  const named = flag ?? env.LOCKHOLM_CONFIG;
+  if (named !== undefined || !isOwnFile(DEFAULT_FILE)) return named;
+  if (!isInFolderOfFront(env)) return DEFAULT_FILE;
+  throw new Failure(
+    `${resolve(DEFAULT_FILE)} is in a folder that the server writes to, so an attacker could have put it there. ` +
+      'Run this command in another folder. If you wrote that file, move it elsewhere and name it with --config.',
+    EXIT_USAGE,
+  );
+}
+
+/**
+ * Whether the current folder is inside a server's `data`, `backup` or `on-demand-backups` folder, which the
+ * API process can write. That process could remove a marker file, so the folders are taken from sources that
+ * it cannot write: the environment, the files of `lockholm init`, and configuration files in parent folders.
+ */
+function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
+  const here = process.cwd();
+  const files = [...installedPlaces()];
+  for (let folder = here; folder !== dirname(folder); folder = dirname(folder))
+    files.push(join(dirname(folder), DEFAULT_FILE));
+  const ofEnvironment = frontFolders(here, {
+    seal: env.LOCKHOLM_SEAL,
+    'key-host': env.LOCKHOLM_KEY_HOST,
+    machines: env.LOCKHOLM_MACHINES,
+    data: env.LOCKHOLM_DATA,
+    backup: env.LOCKHOLM_BACKUP,
+    'on-demand-backups': env.LOCKHOLM_ON_DEMAND_BACKUPS,
+    'lone-snapshots': env.LOCKHOLM_LONE_SNAPSHOTS,
+  });
+  const ofFiles = files.map(realPathOf).filter((file) => dirname(file) !== here && isOwnFile(file));
+  return [...ofEnvironment, ...ofFiles.flatMap(frontFoldersOfFile)].some((folder) => isWithin(here, folder));
+}
+
+/**
+ * Returns the folders in which a planted file would be dangerous. Without `seal` or a key host there are
+ * none, because the API process can already read the seal in the data folder. Any `machines` setting counts,
+ * because it may name a key host, or this machine's pre-shared key.
+ */
+function frontFolders(base: string, settings: Readonly<Record<string, unknown>>): readonly string[] {
+  if (!settings.seal && !settings['key-host'] && !settings.machines) return [];
+  const onDemand = [settings['on-demand-backups'], settings['lone-snapshots']];
+  return [settings.data ?? 'data', settings.backup, ...onDemand].flatMap((path) =>
+    typeof path === 'string' && path !== '' ? realPathOf(resolve(base, path)) : [],
+  );
+}
+
+/**
+ * Like `frontFolders`, for a file. The file is not validated, because a server may complete it with flags.
+ */
+function frontFoldersOfFile(file: string): readonly string[] {
+  try {
+    return frontFolders(dirname(file), parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) ?? {});
+  } catch (error) {
+    // The API process can change the mode of its user's files, and may have hidden this one. Assume the
+    // worst.
+    const isDenied = (error as NodeJS.ErrnoException).code === 'EACCES';
+    return isDenied && statSync(file).uid === process.getuid?.() ? ['/'] : [];
+  }
+}
+
+/** Resolves the symbolic links in a path. Returns the path unchanged if that fails. */
+export function realPathOf(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return path;
+  }
+}
+
+/**
+ * Whether `ours` is the configuration file that a server has reported. `servers` is empty if it reads none.
+ */
+export const isSameFile = async (ours: string, servers: string): Promise<boolean> =>
+  servers !== '' && (await realpath(ours)) === (await realpath(servers).catch(() => servers));
+
+/** Whether the file belongs to this user or to root. */
+export function isOwnFile(path: string): boolean {
+  try {
+    return [0, process.getuid?.()].includes(lstatSync(path).uid);
+  } catch {
+    // After `sudo -u`, even the current folder may be unreadable.
+    return false;
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * Declares who can read an off-site backup, so that the custody report counts them: the administrators of the
+ * backup machine, and its hosting provider. See docs/operations/off-site-backups.md.
+ */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { messageOf } from '../../base/errors.ts';
+import { processUser } from '../../base/processes/process-user.ts';
+import { OWN_HARDWARE } from '../../custody/laws.ts';
+import { backupName, PULLED_COPY } from '../../custody/names.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+import { callOperator, OperatorFailure } from '../client/operator-client.ts';
+import {
+  DeclarationsFile,
+  type DeclaredItem,
+  hasAll,
+  type Replacement,
+} from '../installation/declarations-file.ts';
+import { lawsIn, listOf } from '../setup/declared-answers.ts';
+import { DeclaredNames, OURSELVES } from '../setup/declared-names.ts';
+import { addedCopy } from '../setup/declared-off-site-backup.ts';
+import { refusal } from '../setup/machine-plan.ts';
+import type { Answers, Question } from '../setup/questions.ts';
+import { SETTINGS_COPY } from '../setup/recovery-folder.ts';
+import { Failure } from '../terminal/failure.ts';
+import { print, printNotice } from '../terminal/output.ts';
+import { recordChange } from '../terminal/partial-changes.ts';
+
+const companiesIn = (answer: string | undefined): readonly string[] =>
+  listOf(answer).filter((name) => name !== OURSELVES && name !== OWN_HARDWARE);
+
+function namesIn(answer: string): string {
+  const names = listOf(answer);
+  if (names.length === 0 || names.includes(OWN_HARDWARE)) throw new Error(`give "${OURSELVES}" or a name`);
+  return names.join();
+}
+
+const lawQuestion = (key: string): Question => ({
+  key: `${key}-law`,
+  takes: '<laws>',
+  text: `the jurisdiction of that ${key}, such as US`,
+  parse(answer) {
+    if (lawsIn(answer).length === 0) throw new Error('give a country');
+    return lawsIn(answer).join();
+  },
+  applies: (answers) => companiesIn(answers[key]).length > 0,
+});
+
+/**
+ * The questions about who can read the backup machine. None has a default, because a wrong guess would make
+ * the custody report understate access.
+ */
+export const holderQuestions: readonly Question[] = [
+  {
+    key: 'holder',
+    takes: '<names>',
+    text: `who administers the backup machine: "${OURSELVES}" for your own staff, or a company's name`,
+    parse: namesIn,
+  },
+  lawQuestion('holder'),
+  {
+    key: 'provider',
+    takes: '<name>',
+    text: `the hosting provider of the backup machine, or "${OWN_HARDWARE}" if it is your own hardware`,
+    parse: (answer) => (answer === OWN_HARDWARE ? answer : namesIn(answer)),
+  },
+  lawQuestion('provider'),
+];
+
+/** Throws Failure for a jurisdiction that belongs to no company, because it would not be declared. */
+function lawFacts(answers: Answers, key: 'holder' | 'provider'): Replacement['facts'] {
+  const [companies, laws] = [companiesIn(answers[key]), lawsIn(answers[`${key}-law`])];
+  if (companies.length === 0 && laws.length > 0)
+    throw refusal(
+      `--${key}-law needs --${key} with a name. If your own staff there are under another jurisdiction, give a name for them.`,
+    );
+  return companies.flatMap((party) => laws.map((law) => ({ fact: 'law', party, law })));
+}
+
+/**
+ * Adds the holder and the hosting provider to the configuration file `config`, and to its copy in the
+ * recovery folder if that is connected. Resolves once the running server has loaded them, and otherwise
+ * rejects with Failure. Earlier holders and jurisdictions stay, because an earlier machine keeps its runs.
+ */
+export async function declareHolders(config: string, settings: Settings, answers: Answers): Promise<void> {
+  const file = await DeclarationsFile.open(config);
+  const about = { by: processUser(), at: new Date().toISOString().slice(0, 10) };
+  // The owner of the hardware can read its disks, even if another company administers the machine.
+  const hosts = answers.provider === OWN_HARDWARE ? [OURSELVES] : listOf(answers.provider);
+  const names = [...new Set([...listOf(answers.holder), ...hosts])];
+  const copy = addedCopy(names, {
+    known: await DeclaredNames.open(settings.data),
+    facts: file.facts,
+    ...about,
+  });
+  const facts = [...copy.facts, ...lawFacts(answers, 'holder'), ...lawFacts(answers, 'provider')];
+  // One fact at a time, so that a company that is both holder and provider is declared once.
+  const changes: readonly Replacement[] = [
+    { instead: copy.instead, facts: [] },
+    ...facts.map((fact) => ({ instead: [], facts: [fact] })),
+  ];
+  const save = (target: DeclarationsFile): Promise<void> => {
+    for (const change of changes) target.replace(change, about);
+    return target.write();
+  };
+  const hadStart = file.facts.some(
+    ({ fact, place }) => fact === 'pruned' && place === backupName(PULLED_COPY),
+  );
+  await save(file);
+  recordChange(`The file ${config}`, 'declares who can read the off-site backup.');
+  await requireInForce(settings.data, { instead: copy.instead, facts });
+  print(`The custody report now counts the off-site backup, held by ${names.join(' and ')}.`);
+  if (hadStart)
+    printNotice(
+      'The time from custody declare --pulled-since was removed. Declare it again after the first pull.',
+    );
+
+  if (settings.recoveryFolder === null) return;
+  const saved = join(settings.recoveryFolder, SETTINGS_COPY);
+  const advice = 'Connect the recovery folder, and run lockholm doctor to update its copy of the settings.';
+  if (!existsSync(saved)) return printNotice(advice);
+  await DeclarationsFile.open(saved)
+    .then(save)
+    .then(
+      () => print(`Updated ${saved}.`),
+      (error: unknown) => printNotice(`${saved} was not updated (${messageOf(error)}). ${advice}`),
+    );
+}
+
+/**
+ * Reloads the server's settings, and rejects with Failure unless the whole change is then in effect. The
+ * result of the reload does not show that: a reload can fail for other settings and still apply the facts, or
+ * succeed with another file.
+ */
+async function requireInForce(data: string, { instead, facts }: Replacement): Promise<void> {
+  const problem = await callOperator(data, 'ReloadSettings', {}).then(
+    () => 'It reads another configuration file, or LOCKHOLM_FACTS overrides this one.',
+    (error: unknown) => (error instanceof OperatorFailure ? error.message : Promise.reject(error)),
+  );
+  const { Facts } = await callOperator(data, 'GetStatus', {});
+  const isLoaded = (wanted: DeclaredItem) =>
+    Facts.some(({ Fact, About }) => hasAll({ ...About, fact: Fact }, wanted));
+  // A party that was already declared keeps its earlier description.
+  if (instead.some(isLoaded) || !facts.every((each) => each.fact === 'party' || isLoaded(each)))
+    throw new Failure(`The server has not loaded the declaration, so no access was granted. ${problem}`);
+}

@@ -1,9 +1,0 @@
-/**
- * Locates the user's personal age key. It decrypts everything that is delivered to that person: a join file,
- * a new root access key, and a Shamir share of the seal. Approvals are signed with a different key, because
- * this one may be used on the server.
- */
-import { statePath } from './user-state.ts';
-
-/** Returns the key's path. The file's name dates from when the key only decrypted the files of accounts. */
-export const personalKeyPath = (): string => statePath('account-key.txt');

@@ -1,0 +1,157 @@
+/**
+ * The root of the `lockholm` command line. It defines the common options, resolves the data folder, and turns
+ * errors into messages and exit codes.
+ */
+
+import { lstatSync, statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { Command, CommanderError, type CommandUnknownOpts } from 'commander';
+import { findInstalledFile } from '../installation/layout.ts';
+import { findSettingsFile } from '../installation/settings-file.ts';
+import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from '../terminal/failure.ts';
+import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
+
+/** Flags as given on the command line, by option's name. */
+export type Flags = Readonly<Record<string, string | undefined>>;
+
+/** Returns the root command, configured to throw instead of exiting the process. */
+export function newProgram(): Command {
+  return new Command('lockholm')
+    .description(
+      'A self-hosted server with the APIs of AWS KMS, CloudHSM, S3, EBS, IAM and STS.\nRun lockholm COMMAND --help for a command’s options and examples.',
+    )
+    .showHelpAfterError('(--help lists them)')
+    .configureOutput({ outputError: (text, write) => write(NO_PROFILE.test(text) ? NOT_FOR_TENANTS : text) })
+    .exitOverride();
+}
+
+const NO_PROFILE = /^error: unknown option '--profile[=']/;
+const NOT_FOR_TENANTS =
+  "error: unknown option '--profile'. This command uses no access key. If it needs the server, ask the operator to run it.\n";
+
+/**
+ * Returns the data folder according to the server's configuration. Throws if the configuration is invalid.
+ */
+export type FindData = (flags: Flags) => string;
+
+/**
+ * Resolves `--data` of every command to an absolute path, as the server does: from the flag, the environment
+ * or the configuration file.
+ */
+export function resolveDataFolders(program: Command, find: FindData): void {
+  program.hook('preAction', (_, command) => {
+    // `init` creates a new server, whose folder must not come from another server's configuration.
+    if (command.name() === 'init' && command.parent === program) return;
+    useInstalledSettings(command, find);
+    if (!hasOption(command, 'data')) return;
+    // `custody declare` creates the configuration file if it is missing, and so finds the data folder itself.
+    if (command.name() === 'declare') return;
+    const flags = givenFlags(command);
+    const data = find(flags);
+    const isDefault = flags.data === undefined && !process.env.LOCKHOLM_DATA && data === resolve('data');
+    if (isDefault && mayBePlanted(data))
+      throw new Failure(
+        `${data} belongs to another user, in a folder that everyone can write. If you trust it, name it with --data.`,
+        EXIT_USAGE,
+      );
+    command.setOptionValueWithSource('data', data, 'cli');
+  });
+}
+
+const hasOption = (command: CommandUnknownOpts, name: string): boolean =>
+  command.options.some((option) => option.attributeName() === name);
+
+/**
+ * Defaults `--config` to the file that `lockholm init` installed, unless the command names another data
+ * folder. Commands that start a server are exempt, because a trial server would otherwise use the real seal
+ * and backup.
+ */
+function useInstalledSettings(command: CommandUnknownOpts, find: FindData): void {
+  const flags = givenFlags(command);
+  const isStart = ['serve', 'host'].includes(command.name()) && flags.check === undefined;
+  if (isStart || !hasOption(command, 'config') || findSettingsFile(flags.config) !== undefined) return;
+  const config = process.env.LOCKHOLM_DATA ? undefined : findInstalledFile();
+  if (config !== undefined && (flags.data === undefined || resolve(flags.data) === find({ config })))
+    command.setOptionValueWithSource('config', config, 'cli');
+}
+
+/**
+ * Whether another user may have created `path` in a world-writable folder, by the rule of Linux's
+ * `protected_symlinks`. That is dangerous, because the data folder determines which server receives key
+ * material.
+ */
+function mayBePlanted(path: string): boolean {
+  try {
+    const parent = statSync(dirname(path));
+    return (parent.mode & 0o002) !== 0 && ![0, process.getuid?.(), parent.uid].includes(lstatSync(path).uid);
+  } catch {
+    return false;
+  }
+}
+
+/** Returns the flags that were given on the command line, without defaults. */
+export function givenFlags(command: CommandUnknownOpts): Flags {
+  const given = Object.entries(command.opts())
+    .filter(([name]) => command.getOptionValueSource(name) === 'cli')
+    .map(([name, value]) => [name, value === true ? 'true' : value])
+    .filter((entry): entry is [string, string] => typeof entry[1] === 'string');
+  return Object.fromEntries(given);
+}
+
+/** Types `data` as always present. `resolveDataFolders` sets it even if the flag is omitted. */
+export const withDataFolder = setElsewhere<{ data: string }>();
+
+/** Adds the options that locate the server, and `--json`. */
+export const addServerOptions = optionGroup((command) =>
+  withDataFolder(
+    command
+      .option('--data <folder>', 'the server’s data folder (LOCKHOLM_DATA; default: ./data)')
+      .option(
+        '--config <file>',
+        'the server’s configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
+      )
+      .option('--json', 'print JSON'),
+  ),
+);
+
+export type ServerOptions = OptionsOf<typeof addServerOptions>;
+
+/** Runs a command and returns the exit code: 0, 1 for a failure, 2 for wrong use of the command line. */
+export async function runProgram(
+  program: Command,
+  argv: readonly string[],
+  env: Readonly<NodeJS.ProcessEnv>,
+): Promise<number> {
+  exitOnBrokenPipe();
+  try {
+    requireNode(process.versions.node);
+    await program.parseAsync([...argv]);
+    return Number(process.exitCode ?? 0);
+  } catch (error) {
+    // Commander has already printed the help or the usage error.
+    if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT_USAGE;
+    report(error, (env.LOCKHOLM_DEBUG ?? '') !== '');
+    return error instanceof Failure ? error.exitCode : EXIT_FAILURE;
+  }
+}
+
+/** Exits successfully if standard output is closed early, as in a pipe to `head -1`. */
+function exitOnBrokenPipe(): void {
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') throw error;
+    process.exit(0);
+  });
+}
+
+const NODE = 26;
+
+/**
+ * Throws a Failure if Node is too old to sandbox the engines. The permission model of Node 24 does not
+ * restrict the network.
+ */
+export function requireNode(version: string): void {
+  if (Number.parseInt(version, 10) >= NODE) return;
+  throw new Failure(
+    `Lockholm runs on Node ${NODE} or newer, and this is ${version}. In a clone: npm run up, which brings its own.`,
+  );
+}

@@ -1,0 +1,130 @@
+/** Collects the answers of `lockholm init` from flags, a file and the terminal. */
+import { homedir } from 'node:os';
+import { messageOf } from '../../base/errors.ts';
+import { renamingOf, renamings } from '../../server/settings/renamed.ts';
+import { readYaml, type SettingInput, settingInput } from '../../server/settings/sources.ts';
+import { asUsageError } from '../installation/settings-file.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { ask, type Terminal } from '../terminal/prompt.ts';
+import { type Answers, type Question, questions, unaskedSettings } from './questions.ts';
+
+const all = [...questions, ...unaskedSettings];
+
+/** Maps each answer that depends on another one to a description of what it requires. */
+const NEEDS = {
+  'key-host-key': '--key-host',
+  'seal-needs': 'the seal on this machine, and so no key host',
+  'provider-law': '--provider with a name',
+  administrators: '--sign-in',
+  'groups-claim': '--sign-in',
+  'sign-in-operator': '--sign-in',
+  'sign-in-law': '--sign-in-operator with a name',
+  approvals: '--custodians',
+  'legal-orders': '--custodians',
+  counsel: '--legal-orders yes',
+  'notice-delay-days': '--legal-orders yes',
+};
+
+/**
+ * Returns the validated answers from the flags and the `--answers` file. Flags take precedence. Throws
+ * Failure.
+ */
+export function readAnswers(flags: Answers): Answers {
+  const cwd = process.cwd();
+  const { answers: file } = flags;
+  const formerKeys = renamings.map(({ former }) => former.key);
+  // A host's configuration file is also read as an answers file, so `as` is accepted.
+  const names = { env: [], keys: [...all.map(({ key }) => key), ...formerKeys, 'as'] };
+  const inFile = file === undefined ? undefined : asUsageError(() => readYaml(file, cwd, names));
+  const answers: Record<string, string> = {};
+  const fromFlag = (key: string) => {
+    const flag = flags[key];
+    return flag === undefined ? undefined : settingInput(flag, `--${key}`, cwd);
+  };
+  for (const question of all) {
+    const input =
+      underAnyName(question.key, fromFlag) ?? underAnyName(question.key, (key) => inFile?.get(key));
+    const answer = input && parseAnswer(question, input);
+    if (answer) answers[question.key] = answer;
+  }
+  return answers;
+}
+
+/** Returns the answer that one source gives under a setting's name, or else under its former name. */
+function underAnyName(
+  key: string,
+  find: (key: string) => SettingInput | undefined,
+): SettingInput | undefined {
+  const renaming = renamingOf(key);
+  const old = renaming && find(renaming.former.key);
+  return find(key) ?? (old && { ...old, raw: renaming?.convert(old.raw) });
+}
+
+/**
+ * Adds the defaults to the answers. If a required answer is missing, it prompts for all unanswered questions,
+ * or rejects with Failure if there is no terminal.
+ */
+export async function completeAnswers(
+  given: Answers,
+  terminal: Terminal,
+  asked = questions,
+): Promise<Answers> {
+  const answers = { ...given };
+  const applies = (question: Question) => question.applies?.(answers) ?? true;
+  const isOpen = (question: Question) => applies(question) && !(question.key in answers);
+  const missing = asked.filter((question) => isOpen(question) && !question.fallback);
+  const flags = missing.map(({ key, takes, text }) => `\n  --${key} ${takes}: ${text}`).join('');
+  const instead = `There is no terminal to ask on, so give these too:${flags}`;
+  for (const question of asked) {
+    if (!isOpen(question)) continue;
+    const fallback = question.fallback?.(answers);
+    const answer = missing.length > 0 ? await askUntilValid(question, fallback, instead, terminal) : fallback;
+    if (answer) answers[question.key] = answer;
+  }
+  for (const [key, need] of Object.entries(NEEDS))
+    if ((answers[key] ?? 'no') !== 'no' && !questions.some((each) => each.key === key && applies(each)))
+      throw new Failure(`--${key} needs ${need}.`, EXIT_USAGE);
+  return answers;
+}
+
+async function askUntilValid(
+  question: Question,
+  fallback: string | undefined,
+  instead: string,
+  on: Terminal,
+) {
+  const { text } = question;
+  const prompt = `${text.charAt(0).toUpperCase()}${text.slice(1)}${fallback === undefined ? '' : ` [${fallback || 'none'}]`}: `;
+  for (;;) {
+    // Expand tildes, because typed answers do not pass through a shell.
+    const typed = (await ask(prompt, instead, on)).trim().replace(/(?<=^|[,= ])~(?=\/)/g, homedir);
+    try {
+      const answer = parseAnswer(question, settingInput(typed, 'That answer', process.cwd())) || fallback;
+      if (answer !== undefined) return answer;
+    } catch (error) {
+      on.output.write(`${messageOf(error)}\n`);
+    }
+  }
+}
+
+function parseAnswer({ parse }: Question, { raw, folder, place }: SettingInput): string {
+  const text = textOf(raw).trim();
+  try {
+    // A line feed in a path would add a line to the service unit.
+    if (/\p{Cc}/u.test(text)) throw new Error('it has a control character');
+    return text && parse(text, folder);
+  } catch (error) {
+    throw new Failure(
+      `${place([])} is not valid: ${messageOf(error).replace(/\.$/, '')}.`,
+      EXIT_USAGE,
+      error,
+    );
+  }
+}
+
+/** Converts a YAML value to the text that the equivalent flag would have. */
+function textOf(raw: unknown): string {
+  if (typeof raw === 'boolean') return raw ? 'yes' : 'no';
+  const items = [raw ?? ''].flat();
+  return items.some((item) => typeof item === 'object') ? JSON.stringify(raw) : items.join();
+}

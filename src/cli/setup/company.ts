@@ -1,0 +1,71 @@
+/**
+ * Creates the company's own account during `lockholm init`, and connects to the local server as the root user
+ * of the account that uses SSO.
+ */
+import { X509Certificate } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
+import { assertDefined, FIRST_ACCOUNT } from '../../base/ids.ts';
+import { DIRECT } from '../../base/net/outgoing.ts';
+import type { AccessKeySecret } from '../../server/operator/accounts/access-key-secret.ts';
+import { credentialsSection, hasProfile } from '../../server/operator/accounts/aws-files.ts';
+import { COMPANY } from '../../server/operator/custody/company.ts';
+import { authorityPath } from '../../server/operator/tls/authority-files.ts';
+import { credentialsIn, parseSection } from '../../server/platform/bucket/aws-files.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+import { ApiClient } from '../client/api-client.ts';
+import { callOperator } from '../client/operator-client.ts';
+
+/**
+ * Creates the account unless it exists, and adds its profiles to the credentials file unless the file has
+ * them. `clientLines` is appended to each profile.
+ */
+export async function createCompany(
+  data: string,
+  AccountId: string,
+  file: string,
+  clientLines: string,
+): Promise<void> {
+  const before = await readFile(file, 'utf8');
+  if (hasProfile(before, COMPANY)) return;
+  const section = (profile: string, key: AccessKeySecret | undefined) => {
+    const { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey } = assertDefined(key, 'access key');
+    return `\n${credentialsSection(profile, { accessKeyId, secretAccessKey })}${clientLines}`;
+  };
+  const { Accounts } = await callOperator(data, 'ListAccounts', {});
+  let added: string;
+  if (Accounts.some((each) => each.AccountId === AccountId)) {
+    // The account is from an init file, or from an interrupted run that did not save its access keys.
+    const made = await callOperator(data, 'CreateAccessKey', { AccountId, Name: COMPANY });
+    added = section(COMPANY, made.AccessKey);
+  } else {
+    const made = await callOperator(data, 'CreateAccount', { AccountId, Name: COMPANY });
+    added =
+      section(COMPANY, made.AccessKey) + section(`${COMPANY}-administrator`, made.Administrator?.AccessKey);
+  }
+  await replaceFileDurably(file, before + added, 0o600);
+}
+
+/**
+ * Returns a client with the root access key of the SSO account, or undefined if the recovery folder lacks
+ * that key. The server must be running.
+ *
+ * The public name may not resolve to this machine yet, and the first start listens on another port. The
+ * client therefore connects to the local address, and accepts the server's own certificate under any name.
+ */
+export async function openAsRoot(settings: Settings): Promise<ApiClient | undefined> {
+  const { data, recoveryFolder, signInAccount, tlsCert, tls } = settings;
+  const text = recoveryFolder && (await readFileIfExists(join(recoveryFolder, 'credentials')));
+  const profile = signInAccount === FIRST_ACCOUNT ? 'default' : COMPANY;
+  const credentials = credentialsIn(parseSection(text ?? '', profile));
+  if (credentials === undefined) return undefined;
+  const { Endpoint, ClientRegion: region } = await callOperator(data, 'GetStatus', {});
+  const trusted = tlsCert ?? (tls === 'auto' ? authorityPath(data) : undefined);
+  // Trust only the first certificate of the chain, because its CAs have also signed other servers'
+  // certificates.
+  const ca = trusted && new X509Certificate(await readFile(trusted)).toString();
+  const anyName = { allowPartialTrustChain: true, checkServerIdentity: () => undefined };
+  const local = { endpoint: new URL(Endpoint), region, credentials, ca, tls: anyName };
+  return new ApiClient(local, {}, { ...DIRECT, ca });
+}

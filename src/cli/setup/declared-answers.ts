@@ -1,0 +1,371 @@
+/**
+ * Converts the answers of `lockholm custody declare` and `lockholm init` into facts for the custody report.
+ * See docs/audit/custody-report.md, "Declare your deployment".
+ *
+ * The server cannot detect who administers its machine, or in which jurisdictions, so the operator declares
+ * that. If answers were only added, a correction would leave the wrong facts in the report. So each topic is
+ * a function that returns both the new facts and patterns for the old facts that they replace.
+ */
+import { hostname } from 'node:os';
+import { FIRST_ACCOUNT } from '../../base/ids.ts';
+import { OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
+import { type Law, OWN_HARDWARE, parseLaw, unknownLaw } from '../../custody/laws.ts';
+import {
+  DATABASE,
+  deviceName,
+  ENGINE,
+  FRONT,
+  IDENTITY_PROVIDER,
+  issuerParty,
+  OWNER,
+  SEAL,
+  SEAL_FILE,
+} from '../../custody/names.ts';
+import { THIS } from '../../server/custody/collect/parties/declared.ts';
+import type {
+  DeclarationsFile,
+  DeclaredBy,
+  DeclaredItem,
+  Replacement,
+} from '../installation/declarations-file.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { type DeclaredNames, issuerNamed, OURSELVES } from './declared-names.ts';
+import { pulledCopy, pulledSince } from './declared-off-site-backup.ts';
+import { companyBehind } from './rented-issuers.ts';
+
+export const IN_MACHINE = 'here';
+
+/** The answers as they were typed. One that is absent or empty keeps what is declared. */
+export type Answers = { readonly [Name in keyof typeof topics]?: string | readonly string[] | undefined };
+
+interface Context extends DeclaredBy {
+  /** The machine that the answers are about. */
+  readonly host: string;
+  readonly known: DeclaredNames;
+  /** What is declared so far, including the earlier answers of this call. */
+  readonly facts: readonly DeclaredItem[];
+}
+
+/** Converts one answer. Throws Failure if it is invalid. */
+type Topic = (answer: string, context: Context) => Replacement;
+
+/** Applies the answers to a configuration file in memory. Throws Failure if one is invalid. */
+export function declareAnswers(
+  file: DeclarationsFile,
+  answers: Answers,
+  about: Omit<Context, 'facts'>,
+): void {
+  for (const [name, topic] of Object.entries(topics))
+    for (const answer of [answers[name as keyof Answers] ?? []].flat())
+      if (answer.trim() !== '') file.replace(topic(answer.trim(), { ...about, facts: file.facts }), about);
+}
+
+const usage = (text: string): Failure => new Failure(text, EXIT_USAGE);
+const party = (name: string, kind: string, owner: string) => ({ fact: 'party', party: name, kind, owner });
+
+/** Splits a list that is separated by commas. */
+export const listOf = (text = ''): readonly string[] => text.split(',').flatMap((item) => item.trim() || []);
+
+/** Parses a comma-separated list of jurisdictions. Throws Failure for an unknown one. */
+export const lawsIn = (text: string | undefined): readonly Law[] => [
+  ...new Set(
+    listOf(text).map((name) => {
+      const law = parseLaw(name);
+      if (law === undefined) throw usage(`${unknownLaw(name)}.`);
+      return law;
+    }),
+  ),
+];
+
+function pairOf(text: string, form: string): readonly [string, string] {
+  const at = text.lastIndexOf('=');
+  const left = text.slice(0, Math.max(at, 0)).trim();
+  const right = text.slice(at + 1).trim();
+  if (left === '' || right === '') throw usage(`${JSON.stringify(text)} is not of the form ${form}.`);
+  return [left, right];
+}
+
+function isYes(answer: string, option: string): boolean {
+  if (answer !== 'yes' && answer !== 'no') throw usage(`${option} takes yes or no.`);
+  return answer === 'yes';
+}
+
+/** The server's machine can be declared under its name, or as `this`. A new answer replaces both. */
+const namesOfHost = (host: string): readonly string[] =>
+  [THIS, hostname()].includes(host) ? [THIS, hostname()] : [host];
+const onHost = (fact: string, host: string) => namesOfHost(host).map((name) => ({ fact, host: name }));
+
+/** Returns the parties that are declared as the administrators or the provider of a machine. */
+export const partiesOn = (
+  fact: 'root' | 'provider',
+  { facts, host }: Pick<Context, 'facts' | 'host'>,
+): readonly string[] =>
+  facts.flatMap((each) =>
+    each.fact === fact && namesOfHost(host).includes(each.host ?? '') ? (each.party ?? []) : [],
+  );
+
+/** Returns the declared administrators of the machine or, if there are none, the report's placeholder. */
+function administrators(context: Pick<Context, 'facts' | 'host'>): readonly string[] {
+  const declared = partiesOn('root', context);
+  return declared.length === 0 ? ['root'] : declared;
+}
+
+/**
+ * Returns the machine's hosting providers. Its administrators, who are recorded as providers of owned
+ * hardware, are omitted.
+ */
+export const companiesOn = (context: Pick<Context, 'facts' | 'host'>): readonly string[] =>
+  partiesOn('provider', context).filter((name) => !['root', ...administrators(context)].includes(name));
+
+/** Returns the jurisdictions that are declared for a party. */
+export const lawsOf = (name: string, facts: readonly DeclaredItem[]): readonly string[] =>
+  facts.flatMap((fact) => (fact.fact === 'law' && fact.party === name ? (fact.law ?? []) : []));
+
+const selfHosted: Topic = (answer, { known }) => {
+  const isNobodys = answer === 'no' || answer === OWN_HARDWARE;
+  const accounts = answer === 'yes' ? [FIRST_ACCOUNT] : listOf(answer);
+  return {
+    instead: [{ fact: 'selfhosted' }, { fact: 'hosted' }],
+    // "No" is recorded too, so that a later "yes" does not count as the first answer.
+    facts: isNobodys
+      ? [{ fact: 'hosted' }]
+      : accounts.map((name) => ({ fact: 'selfhosted', account: known.accountId(name) })),
+  };
+};
+
+/**
+ * Declares who has root access. A name is a tenant if it names an account, and otherwise the operator's
+ * staff.
+ */
+const root: Topic = (answer, context) => {
+  const { host, known, facts } = context;
+  const names = listOf(answer);
+  const tenants = names.filter((name) => known.isTenant(name, facts));
+  // For owned hardware, the administrators are also recorded as its providers, so replace those facts too.
+  const isOwn = partiesOn('provider', context).length > 0 && companiesOn(context).length === 0;
+  return {
+    instead: [
+      ...onHost('root', host),
+      ...(isOwn ? onHost('provider', host) : []),
+      ...tenants.map((name) => party(name, 'root', OPERATOR)),
+    ],
+    facts: names.flatMap((name) => [
+      tenants.includes(name) ? party(name, TENANT, TENANT) : party(name, 'root', OPERATOR),
+      { fact: 'root', party: name, host },
+      ...(isOwn ? [{ fact: 'provider', party: name, host }] : []),
+    ]),
+  };
+};
+
+const provider: Topic = (name, context) => {
+  const { host, facts } = context;
+  // Remove a former provider that has no other role. It would make every government's answer "Not known".
+  const isLeftOver = (company: string) =>
+    company !== name &&
+    facts.every(
+      (each) =>
+        each.party !== company ||
+        ['party', 'law'].includes(each.fact ?? '') ||
+        (each.fact === 'provider' && namesOfHost(host).includes(each.host ?? '')),
+    );
+  const leftOver = companiesOn(context).filter(isLeftOver);
+  return {
+    instead: [...onHost('provider', host), ...leftOver.map((company) => ({ party: company }))],
+    facts:
+      name === OWN_HARDWARE
+        ? administrators(context).map((owner) => ({ fact: 'provider', party: owner, host }))
+        : [party(name, 'host-provider', name), { fact: 'provider', party: name, host }],
+  };
+};
+
+const providerLaw: Topic = (answer, context) => {
+  const companies = companiesOn(context);
+  if (companies.length === 0) throw usage('--provider-law needs --provider with a name.');
+  return underLaws(companies, lawsIn(answer));
+};
+
+/**
+ * Declares who runs an identity provider. If the operator runs it, it becomes a party that is named after the
+ * issuer and belongs to the operator.
+ */
+const issuer: Topic = (answer, { known, facts }) => {
+  const [url, given] = pairOf(answer, 'URL=NAME');
+  const name = issuerNamed(url) ?? issuerNamed(`https://${url}`) ?? url;
+  if (given !== OURSELVES && [OURSELVES, OPERATOR, OWN_HARDWARE].includes(given.toLowerCase()))
+    throw usage(`--issuer takes who runs it: a company, or ${OURSELVES}. For its law, add --law ${url}=LAW.`);
+  const company = companyBehind(name);
+  if (given === OURSELVES && company !== undefined)
+    throw usage(`${name} is run by ${company}, which can sign in as any of its users. Give that name.`);
+  const runner =
+    given === OURSELVES
+      ? party(issuerParty(name), IDENTITY_PROVIDER, OPERATOR)
+      : known.isTenant(given, facts)
+        ? party(given, TENANT, TENANT)
+        : party(given, IDENTITY_PROVIDER, given);
+  const isAboutIssuer = (fact: DeclaredItem) => fact.fact === 'issuer' && fact.issuer === name;
+  const hasOtherPart = (fact: DeclaredItem) =>
+    fact.fact === 'party' ? fact.kind !== IDENTITY_PROVIDER : fact.fact !== 'law' && !isAboutIssuer(fact);
+  const leftOver = [issuerParty(name), ...facts.filter(isAboutIssuer).map((fact) => fact.party ?? '')].filter(
+    (each) => each !== runner.party && !facts.some((fact) => fact.party === each && hasOtherPart(fact)),
+  );
+  return {
+    instead: [{ fact: 'issuer', issuer: name }, ...leftOver.map((each) => ({ party: each }))],
+    facts: [runner, { fact: 'issuer', party: runner.party, issuer: name }],
+  };
+};
+
+const underLaws = (names: readonly string[], laws: readonly Law[]): Replacement => ({
+  instead: names.map((name) => ({ fact: 'law', party: name })),
+  facts: names.flatMap((name) => laws.map((law) => ({ fact: 'law', party: name, law }))),
+});
+
+/**
+ * Declares a party's jurisdictions, or the operator's if no name is given. A member's own jurisdiction
+ * overrides its group's. Earlier versions wrote a group's jurisdiction for each member, so if all members
+ * agree, their facts are replaced too.
+ */
+const law: Topic = (answer, { known, facts }) => {
+  const [given, laws] = answer.includes('=') ? pairOf(answer, 'NAME=LAW') : [OPERATOR, answer];
+  const name = known.party(given, facts);
+  const members = membersOf(name, facts);
+  const isOneAnswer = new Set(members.map((member) => lawsOf(member, facts).join())).size === 1;
+  return {
+    instead: underLaws([name, ...(isOneAnswer ? members : [])], []).instead,
+    facts: underLaws([name], lawsIn(laws)).facts,
+  };
+};
+
+/** The roles in each group, for which earlier versions wrote the group's jurisdiction separately. */
+const groups: ReadonlyMap<string, { readonly owner: string; readonly kinds: readonly string[] }> = new Map([
+  [OPERATOR, { owner: OPERATOR, kinds: ['staff', 'service-account', 'keeper', 'root'] }],
+  [OWNER, { owner: TENANT, kinds: ['tenant', 'root-credential', 'hsm-administrator', 'crypto-user'] }],
+]);
+
+/**
+ * Expands a group to its declared members, plus the report's placeholder for each role that has no declared
+ * party.
+ */
+function membersOf(name: string, facts: readonly DeclaredItem[]): readonly string[] {
+  const group = groups.get(name);
+  if (group === undefined) return [];
+  const parties = facts.filter(({ fact }) => fact === 'party');
+  return [
+    ...parties.flatMap((each) => (each.owner === group.owner ? (each.party ?? []) : [])),
+    ...group.kinds.filter((kind) => parties.every((each) => each.kind !== kind)),
+  ];
+}
+
+const roles = partyKinds.filter((kind) => !kind.startsWith('thief') && kind !== 'former-administrator');
+
+const role: Topic = (answer) => {
+  const [name, kind] = pairOf(answer, 'NAME=ROLE');
+  if (!roles.some((each) => each === kind)) throw usage(`A role is one of ${roles.join(', ')}.`);
+  const isOutsider = kind.endsWith('-provider') || ['other-account', 'network'].includes(kind);
+  const owner = groups.get(OWNER)?.kinds.includes(kind) ? TENANT : isOutsider ? name : OPERATOR;
+  return { instead: [{ fact: 'party', party: name }], facts: [party(name, kind, owner)] };
+};
+
+const seal: Topic = (keeper, { at }) => ({
+  instead: [
+    { fact: 'keeper', secret: SEAL },
+    { fact: 'place', place: SEAL_FILE },
+  ],
+  facts:
+    keeper === IN_MACHINE
+      ? []
+      : [
+          party(keeper, 'keeper', OPERATOR),
+          { fact: 'keeper', party: keeper, secret: SEAL },
+          { fact: 'place', place: SEAL_FILE, kind: 'seal', until: at },
+        ],
+});
+
+const sealService: Topic = (answer) => {
+  const fact = { fact: 'remote', secret: SEAL };
+  return { instead: [fact], facts: isYes(answer, '--seal-service') ? [fact] : [] };
+};
+
+const keeper: Topic = (answer) => {
+  const [secret, names] = pairOf(answer, 'SECRET=NAMES');
+  return {
+    instead: [{ fact: 'keeper', secret }],
+    facts: listOf(names).map((name) => ({ fact: 'keeper', party: name, secret })),
+  };
+};
+
+const confined: Topic = (answer, { known, facts }) => ({
+  instead: [{ fact: 'confined' }],
+  facts: listOf(answer === OWN_HARDWARE ? '' : answer).map((name) => ({
+    fact: 'confined',
+    party: known.party(name, facts),
+  })),
+});
+
+const releases: Topic = (answer) => ({
+  instead: [FRONT, ENGINE].map((process) => ({ fact: 'chooses', process })),
+  facts: listOf(answer).flatMap((name) => [
+    party(name, 'build', OPERATOR),
+    ...[FRONT, ENGINE].map((process) => ({ fact: 'chooses', party: name, process, mode: 'auto' })),
+  ]),
+});
+
+const tlsProxy: Topic = (answer) => {
+  const fact = { fact: 'tls', process: FRONT };
+  return { instead: [fact], facts: isYes(answer, '--tls-proxy') ? [fact] : [] };
+};
+
+const onlyCopy: Topic = (answer) => {
+  const [material, name] = pairOf(answer, 'KEY=NAME');
+  return { instead: [{ fact: 'sole', material }], facts: [{ fact: 'sole', party: name, material }] };
+};
+
+const strong: Topic = (secret) => ({ instead: [], facts: [{ fact: 'strong', secret }] });
+
+const hardware: Topic = (answer, { host, known, facts }) => {
+  const [device, names] = pairOf(answer, 'DEVICE=NAMES');
+  if (names === OWN_HARDWARE)
+    throw usage('--hardware needs whoever could make a backup of the device, such as its security officer.');
+  const place = deviceName(device);
+  return {
+    instead: onHost('hardware', host).map((fact) => ({ ...fact, place })),
+    facts: listOf(names === 'no' ? '' : names).flatMap((name) => [
+      ...(known.isTenant(name, facts) ? [party(name, TENANT, TENANT)] : []),
+      { fact: 'hardware', place, host, party: name },
+    ]),
+  };
+};
+
+const databaseDays: Topic = (days) => {
+  if (!/^[1-9][0-9]{0,3}$/.test(days)) throw usage('--database-days takes a number from 1 to 9999.');
+  const fact = { fact: 'retention', place: DATABASE };
+  return { instead: [fact], facts: [{ ...fact, days }] };
+};
+
+/**
+ * The topics in the order in which they are applied, so that an answer can name a party from an earlier one.
+ */
+const topics = {
+  selfHosted,
+  role,
+  root,
+  provider,
+  providerLaw,
+  issuer,
+  seal,
+  sealService,
+  keeper,
+  releases,
+  confined,
+  tlsProxy,
+  onlyCopy,
+  strong,
+  hardware,
+  databaseDays,
+  pulledCopy,
+  pulledSince,
+  law,
+};
+
+/** Returns the names of the answers that are given. */
+export const answered = (answers: Answers): readonly (keyof Answers)[] =>
+  (Object.keys(topics) as (keyof Answers)[]).filter((name) => [answers[name] ?? []].flat().length > 0);

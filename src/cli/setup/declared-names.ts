@@ -1,0 +1,142 @@
+/**
+ * Resolves the names of accounts and parties in `lockholm custody declare`, using the configuration file and,
+ * if it is running, the server.
+ */
+
+import { providerName } from '../../base/aws/issuers.ts';
+import { parseAccountId } from '../../base/ids.ts';
+import { didYouMean } from '../../base/text/did-you-mean.ts';
+import { OPERATOR, TENANT } from '../../custody/facts.ts';
+import { builtInParties, issuerOfParty, issuerParty, OWNER } from '../../custody/names.ts';
+import { canHaveLaw, isPlaceholder } from '../../server/custody/collect/parties/placeholders.ts';
+import { partyWords } from '../../server/custody/words/party-names.ts';
+import type { Custodians } from '../../server/operator/custodians/operations/describe-custodians.ts';
+import { fetchReport } from '../client/custody-report.ts';
+import { askServer } from '../client/operator-client.ts';
+import type { DeclaredItem } from '../installation/declarations-file.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+
+/** The answer that means the operator itself, as the owner of an identity provider or an off-site backup. */
+export const OURSELVES = 'us';
+
+interface ServerNames {
+  readonly accounts: readonly { readonly AccountId: string; readonly Name: string }[];
+  readonly custodians: readonly string[];
+  /** The parties that the report names, if it has been fetched. */
+  readonly reported?: readonly string[];
+}
+
+/** Returns the issuer that a URL or a report's `issuer NAME` means, or undefined for any other text. */
+export const issuerNamed = (text: string): string | undefined =>
+  text.startsWith('https://') || text.startsWith('http://') ? providerName(text) : issuerOfParty(text);
+
+/** A declaration names a party that is not known. */
+export class UnknownParty extends Failure {}
+
+/** Returns the built-in party for which answers use these words, such as `the hosting provider`. */
+function builtInCalled(words: string): string | undefined {
+  const plain = (text: string) => text.toLowerCase().replaceAll('’', "'").replace('the ', '');
+  if (plain(words) === plain(partyWords('provider'))) return OPERATOR;
+  // Version 0.5.0 printed this name, so scripts may use it.
+  if (plain(words) === 'hosting company') return 'host-provider';
+  return builtInParties.find((party) => plain(partyWords(party)) === plain(words));
+}
+
+/** The names that a declaration may use. */
+export class DeclaredNames {
+  /** Undefined if no server is running. */
+  readonly #server: ServerNames | undefined;
+
+  constructor(server?: ServerNames) {
+    this.#server = server;
+  }
+
+  /** `data` is the server's data folder. */
+  static async open(data: string): Promise<DeclaredNames> {
+    const [listed, described] = await Promise.all([
+      askServer(data, 'ListAccounts', {}),
+      askServer(data, 'DescribeCustodians', {}),
+    ]);
+    const custodians = JSON.parse(described?.Custodians ?? 'null') as Custodians | null;
+    const people = custodians?.rules.people ?? [];
+    return new DeclaredNames(
+      listed && { accounts: listed.Accounts, custodians: people.map(({ name }) => name) },
+    );
+  }
+
+  /**
+   * Returns a copy that also has the parties from the custody report, such as issuers and former
+   * administrators. Fetching the report is slow on a large server. Returns undefined if no server is running.
+   */
+  async withReported(data: string): Promise<DeclaredNames | undefined> {
+    if (this.#server === undefined) return undefined;
+    const { subjects } = await fetchReport({ data }, undefined);
+    const parties = subjects.flatMap(({ rows }) => rows.flatMap(({ actor }) => actor.parties));
+    return new DeclaredNames({ ...this.#server, reported: [...new Set(parties)].filter(canHaveLaw) });
+  }
+
+  /** Returns the id of the account with this id or name. Throws Failure if there is none. */
+  accountId(name: string): string {
+    const accounts = this.#server?.accounts;
+    if (accounts === undefined && parseAccountId(name)) return name;
+    const found = accounts?.find(({ AccountId, Name }) => AccountId === name || Name === name);
+    if (found === undefined) throw this.#unknown('account', name, this.#accountNames);
+    return found.AccountId;
+  }
+
+  /**
+   * Whether the name is that of an account or a declared tenant. Throws Failure for a word that means every
+   * tenant.
+   */
+  isTenant(name: string, facts: readonly DeclaredItem[]): boolean {
+    // An account may share its name with a declared person. Earlier versions declared an account with the
+    // kind `root`.
+    const kind = facts.find(({ fact, party }) => fact === 'party' && party === name)?.kind;
+    if (kind !== undefined && kind !== 'root') return kind === TENANT;
+    if (parseAccountId(name) || this.#accountNames.includes(name)) return Boolean(this.accountId(name));
+    if (name !== TENANT && name !== OWNER) return false;
+    throw new Failure(
+      `Instead of ${name}, give the name or id of its account: lockholm account list`,
+      EXIT_USAGE,
+    );
+  }
+
+  /**
+   * Resolves a name to a party or group. An issuer resolves to its operator. Throws UnknownParty for an
+   * unknown name.
+   */
+  party(name: string, facts: readonly DeclaredItem[]): string {
+    const declared = facts.flatMap(({ party }) => party ?? []);
+    if (declared.includes(name)) return name;
+    const issuer = issuerNamed(name);
+    const runner = facts.find((fact) => fact.fact === 'issuer' && fact.issuer === (issuer ?? name))?.party;
+    if (runner !== undefined) return runner;
+    if (issuer !== undefined) return issuerParty(issuer);
+    const known = [
+      ...builtInParties,
+      ...declared,
+      ...(this.#server?.custodians ?? []),
+      ...(this.#server?.reported ?? []),
+      ...this.#accountNames,
+    ];
+    if (known.includes(name) || isPlaceholder(name)) return name;
+    if (parseAccountId(name) && this.#server === undefined) return name;
+    const meant =
+      [issuerParty(name), `account ${name}`].find((each) => known.includes(each)) ?? builtInCalled(name);
+    if (meant !== undefined) return meant;
+    throw new UnknownParty(this.#unknown('party', name, known).message, EXIT_USAGE);
+  }
+
+  get #accountNames(): readonly string[] {
+    return this.#server?.accounts.flatMap(({ AccountId, Name }) => [Name, AccountId]) ?? [];
+  }
+
+  #unknown(what: string, name: string, known: readonly string[]): Failure {
+    const hint = didYouMean(name, known);
+    const stopped =
+      this.#server === undefined && hint === ''
+        ? ' To name an account or a custodian, start the server and name its folder with --data, or use the account’s id.'
+        : '';
+    return new Failure(`There is no ${what} ${JSON.stringify(name)}${hint}.${stopped}`, EXIT_USAGE);
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * Converts `--pulled-copy` and `--pulled-since` of `lockholm custody declare` into facts about the off-site
+ * backup: who holds it, and how old its data is. server/custody/records/pulled-copy.ts reads those facts.
+ */
+import { OPERATOR, TENANT } from '../../custody/facts.ts';
+import { OWN_HARDWARE } from '../../custody/laws.ts';
+import { backupName, PULLED_COPY } from '../../custody/names.ts';
+import type { DeclaredItem, Replacement } from '../installation/declarations-file.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { type DeclaredNames, OURSELVES } from './declared-names.ts';
+
+const place = backupName(PULLED_COPY);
+/**
+ * The holder's kind of party, which implies no other access. `backup-provider` would replace a backup
+ * bucket's provider.
+ */
+const KIND = 'copy-holder';
+const OWN_HOLDER = 'holder of the pulled copy';
+
+interface Context {
+  readonly known: DeclaredNames;
+  readonly facts: readonly DeclaredItem[];
+  /** Today's date. */
+  readonly at: string;
+}
+
+export function pulledCopy(answer: string, { known, facts, at }: Context): Replacement {
+  const reader = { fact: 'reader', place };
+  const instead = [reader, { fact: 'place', place }];
+  if (answer === OWN_HARDWARE)
+    return { instead, facts: [{ fact: 'place', place, kind: 'backup', until: at }] };
+  const partyOf = (name: string) => {
+    if (name === OURSELVES) return { party: OWN_HOLDER, kind: KIND, owner: OPERATOR };
+    if (known.isTenant(name, facts)) return { party: name, kind: TENANT, owner: TENANT };
+    return { party: name, kind: KIND, owner: name };
+  };
+  const holders = answer.split(',').flatMap((name) => (name.trim() === '' ? [] : partyOf(name.trim())));
+  return {
+    instead,
+    facts: holders.flatMap((holder) => [
+      { fact: 'party', ...holder },
+      { ...reader, party: holder.party },
+    ]),
+  };
+}
+
+/**
+ * Returns the facts for a further machine with these holders. Other holders stay. Earlier declarations that
+ * the copy is erased, or has no data before some time, are withdrawn, because they were about other runs.
+ */
+export const addedCopy = (names: readonly string[], context: Context): Replacement => ({
+  instead: ['place', 'pruned'].map((fact) => ({ fact, place })),
+  facts: pulledCopy(names.join(), context).facts,
+});
+
+export function pulledSince(answer: string): Replacement {
+  const time = Date.parse(answer);
+  if (!/^\d{4}-\d\d-\d\d(?:T[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d))?$/.test(answer) || !(time <= Date.now()))
+    throw new Failure('--pulled-since takes a past time, such as 2026-11-24T15:45:00Z.', EXIT_USAGE);
+  const fact = { fact: 'pruned', place };
+  return { instead: [fact], facts: [{ ...fact, until: new Date(time).toISOString() }] };
+}

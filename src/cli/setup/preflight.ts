@@ -1,0 +1,268 @@
+/**
+ * The checks that `lockholm init` runs before it writes the first file. They refuse a plan that would fail
+ * halfway or overwrite anything.
+ */
+import { spawnSync } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { parse } from 'yaml';
+import { messageOf } from '../../base/errors.ts';
+import { existingPart, isInMemory, isWithin } from '../../base/files/disks.ts';
+import { listenOptions } from '../../base/net/dual-stack.ts';
+import { useKeyHost } from '../../server/key-host/commands.ts';
+import { isFor } from '../../server/operator/tls/remote-endpoint.ts';
+import { checkServerFiles } from '../../server/operator/tls/tls.ts';
+import { BucketClient } from '../../server/platform/bucket/client.ts';
+import { type BucketSettings, isBucketUrl } from '../../server/platform/bucket/settings.ts';
+import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
+import { backupBucket } from '../../server/settings/backup.ts';
+import { loadSettings, namedFiles, type Settings } from '../../server/settings/settings.ts';
+import { settingRows } from '../../server/settings/table.ts';
+import { volumeAddress } from '../../server/settings/volumes.ts';
+import { isNewServer } from '../../server/supervisor/preflight.ts';
+import { findDataBeside } from '../installation/data-disk.ts';
+import { LAUNCHER, type Layout } from '../installation/layout.ts';
+import { asUsageError } from '../installation/settings-file.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { quoteForShell } from '../terminal/output.ts';
+import { findChosenSnapshotFolder } from './lone-snapshots.ts';
+import type { MachinePlan, Plan, Site } from './plan.ts';
+import { SETTINGS_COPY } from './recovery-folder.ts';
+import {
+  ADD_USER,
+  copiesSeal,
+  findServiceUser,
+  kindOf,
+  namesIn,
+  sealOrKey,
+  writtenFolders,
+} from './service.ts';
+
+const refusal = (text: string): Failure => new Failure(`${text}\nNothing was changed.`, EXIT_USAGE);
+
+/** Loads the settings that an earlier run wrote. Throws Failure. */
+export const writtenSettings = ({ settings: config }: Pick<Layout, 'settings'>): Settings =>
+  asUsageError(() => loadSettings({ flags: { config }, env: {}, cwd: '/' }));
+
+/** Throws Failure unless an earlier run had the same answers. */
+export function requireSameAnswers({ layout, settings, rules }: MachinePlan): void {
+  const undated = (all: Settings) => ({
+    ...all,
+    facts: new Set(all.facts.map(({ fact, about }) => [fact, about])),
+  });
+  const before = undated(writtenSettings(layout));
+  const now = undated(settings);
+  const changed = settingRows.flatMap(({ name, key, isFormer }) =>
+    isDeepStrictEqual(before[name], now[name]) ? [] : isFormer ? 'machines' : key,
+  );
+  if (!isDeepStrictEqual(before.servers, now.servers)) changed.push('machines');
+  const written = existsSync(layout.rules) ? parse(readFileSync(layout.rules, 'utf8')) : undefined;
+  if ((written || existsSync(layout.unit)) && !isDeepStrictEqual(written, rules)) changed.push('custodians');
+  if (changed.length > 0)
+    throw refusal(
+      `${layout.settings} exists, with other answers for: ${[...new Set(changed)].join(', ')}. To continue an interrupted run, repeat its ` +
+        'answers. To change a setting, use lockholm admin set; to add sign-in, give only its flags; for another installation, use --folder.',
+    );
+}
+
+/**
+ * Rejects if the plan would fail. It contacts no key host or identity provider, and a dry run writes no test
+ * object to a bucket.
+ */
+export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
+  const { layout, settings } = plan;
+  const isNew = !existsSync(layout.settings);
+  checkPlaces(plan);
+  if (isNew) requireUnused(plan);
+  checkSite(plan);
+  checkCertificate(plan);
+  await requireFreePorts(plan);
+  // If this file exists, an earlier run may have begun to fill the database.
+  const precedesData = settings.keyHost === null ? settings.seal : join(plan.recovery, SETTINGS_COPY);
+  if (settings.store !== null && !existsSync(precedesData))
+    await requireNewDatabase(settings.store, settings);
+  const objects =
+    settings.objects && (await import('../../server/services/s3/index.ts')).contentBucketOf(settings);
+  for (const bucket of [backupBucket(settings), objects])
+    if (isNew && bucket) await checkBucket(bucket, isDryRun);
+}
+
+/** Rejects with Failure if the settings name a key host, and a start would have to wait for it. */
+export async function checkKeyHost({ settings }: Site): Promise<void> {
+  if (settings.keyHost === null) return;
+  try {
+    using _ = await useKeyHost(settings, isNewServer(settings) ? 'new' : 'command');
+  } catch (error) {
+    // This also runs after the key host's code is used up, so it cannot promise that nothing was changed.
+    throw new Failure(messageOf(error), EXIT_USAGE, error);
+  }
+}
+
+/**
+ * Throws Failure if one folder of the plan is inside another, or if the recovery folder is an unsafe place
+ * for the seal's copy.
+ */
+export function checkPlaces({ layout, settings, recovery }: MachinePlan): void {
+  const onDemandBackups = findChosenSnapshotFolder(settings) ?? null;
+  const folders = [...writtenFolders({ ...settings, onDemandBackups }), recovery];
+  for (const [i, folder] of folders.entries()) {
+    const inner = [layout.folder, ...folders.toSpliced(i, 1)].find((other) => isWithin(other, folder));
+    if (inner !== undefined)
+      throw refusal(
+        `${inner} is within ${folder}. Data, seal, backup and recovery each need a folder of their own.`,
+      );
+  }
+  // The service has private temporary folders, so its custody report would wrongly treat the seal's copy as
+  // offline.
+  if (layout.isSystem && ['/tmp', '/var/tmp'].some((folder) => isWithin(recovery, folder)))
+    throw refusal(`${recovery} is temporary. Give --recovery-folder on a removable disk.`);
+  if (copiesSeal(settings)) checkPlaceOfCopy(settings, recovery);
+  requireWritable(recovery);
+}
+
+function checkPlaceOfCopy(settings: Settings, recovery: string): void {
+  const { seal } = settings;
+  if (isInMemory(seal) && isInMemory(recovery))
+    throw refusal('A reboot would erase both the seal and its copy. Give --recovery-folder on a disk.');
+  // A copy on the data's disk defeats the purpose of a separate disk for the seal. It usually means that the
+  // removable disk is not mounted.
+  for (const one of [{ ...settings, backup: null }, settings]) {
+    const folder = findDataBeside(recovery, one);
+    if (folder !== undefined && findDataBeside(seal, one) === undefined)
+      throw refusal(
+        `The seal is apart from ${folder}, but its copy in ${recovery} would be on that disk. ` +
+          'Give --recovery-folder on a removable disk, and check that it is mounted.',
+      );
+  }
+}
+
+/**
+ * Throws Failure if a file of the plan exists, or if one of its folders has other files. `isAdopted` is set
+ * for a host that has run before, and so already has its data and its seal.
+ */
+export function requireUnused({ layout, settings, recovery }: MachinePlan, isAdopted = false): void {
+  const { data, backup, keyHost, keyHostKey } = settings;
+  const { unit, rules, request, prometheus } = layout;
+  const file = [unit, rules, request, prometheus, ...(isAdopted ? [] : [settings.seal])].find(existsSync);
+  if (file !== undefined)
+    throw refusal(`${file} exists, and is never overwritten. To check a server: lockholm doctor`);
+  // These folders become private, and some change their owner, which must not happen to other files.
+  const folders = [
+    ...(isAdopted ? [] : [data, dirname(sealOrKey(settings))]),
+    // A tenant's recovery folder also has the secrets of its key stores.
+    ...(kindOf(settings)?.owner === 'tenant' ? [] : [recovery]),
+    ...(backup === null || isBucketUrl(backup) ? [] : [backup]),
+  ];
+  const isExpected = (path: string) => keyHost !== null && path === keyHostKey;
+  const used = folders.find((folder) => namesIn(folder).some((name) => !isExpected(join(folder, name))));
+  if (used !== undefined)
+    throw refusal(`${used} is not empty. Name a new folder, such as ${join(used, 'lockholm')}.`);
+  const snapshots = findChosenSnapshotFolder(settings);
+  if (snapshots !== undefined && namesIn(snapshots).length > 0)
+    throw refusal(`${snapshots} is not empty. Name another folder with --on-demand-backups.`);
+}
+
+function requireWritable(folder: string): void {
+  try {
+    accessSync(join(existingPart(folder), '/'), constants.W_OK);
+  } catch {
+    throw refusal(`${existingPart(folder)} is not a folder that you can write to.`);
+  }
+}
+
+/** The folders that the sandbox of packaging/lockholm.service hides from the service. */
+const HIDDEN = ['/home', '/root', '/run/user', '/tmp', '/var/tmp', '/dev'];
+const NO_USER = { uid: 65_534, gid: 65_534 };
+
+/** Throws Failure unless the service could use its program, port, files and folders. */
+export function checkSite(site: Site): void {
+  const { layout, settings } = site;
+  const folders = writtenFolders(settings);
+  const files = namedFiles(settings);
+  for (const folder of [layout.folder, ...folders]) requireWritable(folder);
+  for (const file of files) accessSync(file, constants.R_OK);
+  const { port } = settings.listen;
+  if (port > 0 && port < 1024 && process.getuid?.() !== 0)
+    throw refusal(
+      `Only root can use port ${port}. Add a port such as :4566 to --public-url, or give --listen.`,
+    );
+  if (!layout.isSystem) return;
+  const hidden = [LAUNCHER, ...folders, ...files].find((path) =>
+    HIDDEN.some((folder) => isWithin(path, folder)),
+  );
+  if (hidden !== undefined)
+    throw refusal(
+      `A system service cannot see ${hidden}. Use /opt, /etc, /var/lib or /mnt, or install for this user with --folder.`,
+    );
+  const user = findServiceUser(site);
+  const isDenied = (test: string) => (path: string) =>
+    spawnSync('test', [test, path], { ...(user ?? NO_USER), cwd: '/' }).status !== 0;
+  const entered = [process.execPath, LAUNCHER, ...folders.map((folder) => existingPart(dirname(folder)))];
+  const denied = entered.find(isDenied('-x')) ?? files.find(isDenied('-r'));
+  if (denied !== undefined)
+    throw refusal(
+      `The user lockholm cannot use ${denied}. Check the folders above it, and run:\n  ${user ? '' : `${ADD_USER} && `}` +
+        `chgrp lockholm ${quoteForShell(denied)} && chmod g+rX ${quoteForShell(denied)}`,
+    );
+}
+
+/** Rejects with Failure unless the server could listen on each address in its settings. */
+export async function requireFreePorts({ settings }: Site): Promise<void> {
+  // All listeners stay open until the end, so that two settings with the same port fail too.
+  await using listeners = new AsyncDisposableStack();
+  const ofServer = {
+    'admin-listen': settings.adminListen,
+    'console-listen': settings.consoleListen === 'off' ? null : settings.consoleListen,
+    'volume-listen': settings.volumeHost === null ? settings.volumeListen : null,
+    'xks-listen': settings.xksListen,
+  };
+  const kind = kindOf(settings);
+  const ofMachine = {
+    'volume-listen': kind?.settings.includes('volume-listen') ? volumeAddress(settings) : null,
+  };
+  for (const [flag, address] of Object.entries({
+    listen: settings.listen,
+    ...(kind ? ofMachine : ofServer),
+  })) {
+    if (address === null) continue;
+    const listener = createServer((socket) => socket.destroy()).listen(listenOptions(address));
+    await once(listener, 'listening').catch((error: unknown) => {
+      throw refusal(
+        `The ${kind?.title ?? 'server'} could not start (${messageOf(error)}). Free that address, or change --${flag}.`,
+      );
+    });
+    listeners.use(listener);
+  }
+}
+
+function checkCertificate({ settings, url }: Plan): void {
+  checkServerFiles(settings);
+  if (settings.tlsCert === null) return;
+  const certificate = new X509Certificate(readFileSync(settings.tlsCert));
+  if (!isFor(certificate, url))
+    throw refusal(
+      `${settings.tlsCert} is for ${certificate.subjectAltName ?? certificate.subject}, but --public-url has ${url.hostname}.`,
+    );
+}
+
+const requireNewDatabase = (url: string, { storePasswordFile }: Settings): Promise<void> =>
+  connectToStore(url, storePasswordFile, async (address) => {
+    const { isNewDatabase } = await import('../../server/platform/database/postgres/migrate.ts');
+    if (!(await isNewDatabase(address)))
+      throw refusal(`${url} already belongs to a server. To add a node to it, use --another-node.`);
+  });
+
+async function checkBucket(bucket: BucketSettings, isDryRun: boolean): Promise<void> {
+  const client = new BucketClient(bucket);
+  try {
+    for await (const { key } of client.list())
+      if (!key.startsWith('probe/')) throw refusal(`${client.url} is not empty. Name an unused prefix.`);
+    if (!isDryRun) await client.checkAccess();
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,384 @@
+/**
+ * The questions of `lockholm init`. Each one can be answered at a prompt, with a flag, or in the `--answers`
+ * file.
+ */
+import { X509Certificate } from 'node:crypto';
+import { readFileSync, statSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { basename, join, resolve } from 'node:path';
+import { parseDocument } from 'yaml';
+import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
+import { OPERATOR_ACCOUNT, parseAccountId } from '../../base/ids.ts';
+import { processUser } from '../../base/processes/process-user.ts';
+import { OWN_HARDWARE } from '../../custody/laws.ts';
+import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
+import { parsePostgresUrl } from '../../server/platform/database/postgres/address.ts';
+import { machinesRow } from '../../server/settings/machines.ts';
+import { integer, networks, oneOf, path } from '../../server/settings/parsers.ts';
+import { NotAllowed } from '../../server/settings/problems.ts';
+import type { SettingRow, WrittenRow } from '../../server/settings/row.ts';
+import { settingRows } from '../../server/settings/table.ts';
+import { defaultPlaces, layoutFor } from '../installation/layout.ts';
+import { lawsIn, listOf } from './declared-answers.ts';
+import { OURSELVES } from './declared-names.ts';
+
+/** Valid answers, by the names of their flags. Paths are absolute. */
+export type Answers = Readonly<Record<string, string | undefined>>;
+
+export interface Question {
+  readonly key: string;
+  readonly takes: string;
+  readonly text: string;
+  /** Set for a setting that `machines` has replaced, which the help leaves out. */
+  readonly isFormer?: boolean;
+  /**
+   * Set if only a server with several operators or with customers needs the answer. The help lists such
+   * questions last.
+   */
+  readonly isForProviders?: true;
+  /** Validates an answer, and resolves its paths against `folder`. Throws if it is invalid. */
+  readonly parse: (answer: string, folder: string) => string;
+  /** Returns whether the question applies, given the earlier answers. By default it does. */
+  readonly applies?: (earlier: Answers) => boolean;
+  /** The default, which may be empty. Without one, a question that applies must be answered. */
+  readonly fallback?: (earlier: Answers) => string;
+}
+
+/** Reads a list of public keys, each `NAME=FILE` or `NAME.pub`. Throws if a file is not such a key. */
+export const peopleIn = (text: string | undefined, folder = '/') =>
+  listOf(text).map((item) => {
+    const at = item.indexOf('=');
+    const file = resolve(folder, item.slice(at + 1));
+    const name = at < 0 ? basename(file, '.pub') : item.slice(0, at);
+    if (!/^[a-z][a-z0-9._@-]{0,63}$/.test(name))
+      throw new NotAllowed(`give a name in lower case, as in ana=${file}`);
+    const key = parseSshKey(readFileSync(file, 'utf8').trim());
+    if (key === undefined)
+      throw new NotAllowed(`${file} is not a public key from ssh-keygen -t ed25519 or -t ed25519-sk`);
+    return { name, file, sshKey: key.text };
+  });
+
+const keyFiles = (least: number) => ({
+  takes: '<files>',
+  fallback: () => '',
+  parse(answer: string, folder: string) {
+    const people = peopleIn(answer, folder);
+    if (people.length < least)
+      throw new NotAllowed(`name at least ${least} people, so that a lost key can be replaced`);
+    return people.map(({ name, file }) => `${name}=${file}`).join();
+  },
+});
+const laws = { takes: '<laws>', parse: (answer: string) => lawsIn(answer).join() };
+const yesOrNo = { takes: '<yes|no>', parse: oneOf(['yes', 'no']), fallback: () => 'no' };
+const count = (min: number, max: number) => ({
+  takes: '<number>',
+  parse: (answer: string) => String(integer(min, max)(answer, '')),
+  fallback: () => String(min),
+});
+
+function questionFor({
+  key,
+  takes = '',
+  description,
+  parse,
+  isFormer,
+}: WrittenRow & Pick<SettingRow, 'parse'>): Question {
+  const isPath = takes === '<file>' || takes.startsWith('<folder');
+  return {
+    key,
+    takes,
+    text: description,
+    isFormer: isFormer === true,
+    parse(answer, folder) {
+      parse(answer, folder);
+      if (key === 'store' && parsePostgresUrl(answer).password() !== '')
+        throw new NotAllowed('leave the password out of the URL, and give it with --store-password-file');
+      return isPath && !isBucketUrl(answer) ? resolve(folder, answer) : answer;
+    },
+  };
+}
+
+/**
+ * The settings that `init` accepts and writes to the configuration file. `--dev` is excluded because it is
+ * for tests, `--init` because it is not applied under custodians, and `--as` because it is a separate option.
+ */
+export const passedSettings = [...settingRows, { ...machinesRow, parse: String }].filter(
+  ({ key, takes }) => takes && key !== 'init' && key !== 'as',
+);
+
+const setting = (key: string, changes: Partial<Question>): readonly Question[] =>
+  passedSettings.filter((row) => row.key === key).map((row) => ({ ...questionFor(row), ...changes }));
+
+/** The values of `--seal-needs`: what is needed to unseal the server at each start. */
+export const SEAL_NEEDS = ['nothing', 'people', 'machine'] as const;
+
+const never = () => false;
+const none = () => '';
+const places = ({ folder }: Answers) => defaultPlaces(layoutFor(folder));
+const hasNodes = ({ store }: Answers) => store !== undefined;
+const listsKeyHost = ({ machines = '' }: Answers): boolean =>
+  [parseDocument(machines).toJS()].flat().some((entry) => entry?.kind === 'key-host');
+const hasKeyHost = (answers: Answers) => 'key-host' in answers || listsKeyHost(answers);
+const hasSeal = (answers: Answers) => !hasKeyHost(answers);
+const hasCustodians = ({ custodians }: Answers) => custodians !== undefined;
+const allowsOrders = (answers: Answers) => answers['legal-orders'] === 'yes';
+
+function bucketQuestions(name: string): readonly Question[] {
+  const applies = (answers: Answers) => isBucketUrl(answers[name] ?? '');
+  return [
+    ...setting(`${name}-endpoint`, { text: 'the S3 endpoint of that bucket', applies }),
+    ...setting(`${name}-credentials`, { text: 'an AWS credentials file for that bucket', applies }),
+  ];
+}
+
+/** The answers that only `--as` takes. They become the entry of the server in the setting `machines`. */
+export const machineQuestions: readonly Question[] = [
+  {
+    key: 'server',
+    takes: '<addresses>',
+    text: 'with --as: the IP address of the server, or the addresses of its nodes, separated by commas; for an off-site backup, [USER@]HOST[:PORT] for SSH',
+    parse: (answer: string) => networks(answer, '').join(),
+  },
+  {
+    key: 'address',
+    takes: '<host>',
+    text: 'with --as: the name or address at which servers reach this machine',
+  },
+  {
+    key: 'profile',
+    takes: '<name>',
+    text: 'the AWS profile of the account, for a tenant’s HSM host or to add SSO to an existing server',
+  },
+  {
+    key: 'zones',
+    takes: '<zones>',
+    text: 'for a tenant’s HSM host: the availability zones that it serves (default: all)',
+  },
+].map((question) => ({ parse: String, ...question, applies: never }));
+
+const hasSignIn = (answers: Answers) => 'sign-in' in answers;
+
+/**
+ * Returns the certificate in a file as base64 DER, which is what the setting stores. That form is accepted as
+ * an answer too, so that printed answers can be repeated.
+ */
+function certificateIn(answer: string, folder: string): string {
+  const isInline = answer.startsWith('MII') && answer.length > 255;
+  const bytes = isInline ? Buffer.from(answer, 'base64') : readFileSync(resolve(folder, answer));
+  try {
+    return new X509Certificate(bytes).raw.toString('base64');
+  } catch {
+    throw new NotAllowed('name a file with a certificate in PEM');
+  }
+}
+
+/** The questions about SSO. They can also be answered for a server that is already set up. */
+export const signInQuestions: readonly Question[] = [
+  ...setting('sign-in', {
+    text: 'the issuer URL of your identity provider, for single sign-on (OIDC)',
+    fallback: none,
+  }),
+  ...setting('sign-in-client', {
+    text: 'this server’s client ID at the identity provider',
+    applies: hasSignIn,
+  }),
+  ...setting('sign-in-ca', {
+    takes: '<file>',
+    text: 'the CA certificate of the identity provider (PEM), if it uses a private CA',
+    parse: certificateIn,
+    applies: hasSignIn,
+    fallback: none,
+  }),
+  {
+    key: 'administrators',
+    takes: '<names>',
+    text: 'the groups and users that administer the account, separated by commas; a name with @ is a user, unless written as group:NAME',
+    parse: (answer) => listOf(answer).join(),
+    applies: hasSignIn,
+  },
+  {
+    key: 'replace-trust',
+    ...yesOrNo,
+    text: 'if the role administrators already exists, replace its trust policy to allow exactly the names in --administrators',
+    applies: never,
+  },
+  {
+    key: 'groups-claim',
+    takes: '<claim>',
+    text: 'the token claim that lists a user’s groups; for Entra ID, use roles',
+    parse: String,
+    applies: hasSignIn,
+    fallback: () => 'groups',
+  },
+  {
+    key: 'sign-in-operator',
+    takes: '<name>',
+    text: `who operates the identity provider and could therefore sign in as any user, such as Microsoft, or "${OURSELVES}"`,
+    parse: String,
+    applies: hasSignIn,
+  },
+  {
+    key: 'sign-in-law',
+    ...laws,
+    text: 'the jurisdiction of the identity provider’s operator',
+    applies: ({ 'sign-in-operator': operator = OURSELVES }) => operator !== OURSELVES,
+  },
+];
+
+/** All questions, in the order in which they are asked. */
+export const questions: readonly Question[] = [
+  {
+    key: 'folder',
+    takes: '<folder>',
+    text: 'install in this folder, for the current user (default: ~/lockholm-server, or system-wide for root; ~/lockholm-hsms for a tenant’s HSM host); for an off-site backup, the mount point of its disk',
+    parse: path,
+    applies: never,
+  },
+  ...machineQuestions,
+  ...setting('public-url', {
+    text: 'the URL at which clients reach the server',
+    fallback: ({ listen }) => `https://${hostname()}:${listen?.split(':').at(-1) ?? 4566}`,
+  }),
+  ...setting('store', {
+    text: 'for high availability, an empty PostgreSQL database: postgres://USER@HOST/DATABASE',
+    fallback: none,
+  }),
+  ...setting('store-password-file', {
+    text: 'a file with the database password',
+    applies: hasNodes,
+    fallback: none,
+  }),
+  ...setting('store-size', {
+    text: 'the disk space available to the database, such as 100GiB',
+    applies: hasNodes,
+  }),
+  ...setting('objects', {
+    text: 'the external bucket that stores object content: s3://BUCKET/PREFIX',
+    applies: hasNodes,
+  }),
+  ...bucketQuestions('objects'),
+  ...setting('tls-cert', {
+    text: 'the TLS certificate (PEM); a single server can issue its own instead',
+    applies: hasNodes,
+  }),
+  ...setting('tls-key', { applies: (answers) => 'tls-cert' in answers }),
+  ...setting('data', { text: 'the data folder', fallback: (answers) => places(answers).data }),
+  ...setting('key-host-key', {
+    text: 'the file with the key host’s pre-shared key, on a different disk from the data',
+    applies: (answers) => 'key-host' in answers,
+  }),
+  ...setting('seal', {
+    text: 'the seal file, which protects the root key; put it on a different disk from the data',
+    applies: hasSeal,
+    parse(answer, folder) {
+      const seal = path(answer, folder);
+      if (statSync(seal, { throwIfNoEntry: false })?.isDirectory())
+        throw new NotAllowed(`name a file, such as ${join(seal, 'seal')}`);
+      return seal;
+    },
+    fallback: (answers) => places(answers).seal,
+  }),
+  {
+    key: 'seal-needs',
+    takes: '<what>',
+    text:
+      'what is needed to unseal the server after each reboot: nothing (anyone who steals the machine can then read ' +
+      'all data), people (two of three share holders), or machine (another machine)',
+    parse: oneOf(SEAL_NEEDS),
+    applies: hasSeal,
+    fallback: () => 'nothing',
+  },
+  ...setting('seal-command', {
+    text: 'a shell command that fetches the unseal key from that machine; see docs/deployment/seal-and-auto-unseal.md',
+    applies: (answers) => answers['seal-needs'] === 'machine' && !('seal-pkcs11' in answers),
+  }),
+  ...setting('backup', {
+    text: 'the backup repository: a folder on a third disk, or s3://BUCKET/PREFIX',
+    fallback: (answers) => places(answers).backup,
+  }),
+  ...bucketQuestions('backup'),
+  ...setting('recovery-folder', {
+    text: 'a folder on a removable disk, for a copy of the seal and the root access key',
+    fallback: (answers) => places(answers).recovery,
+  }),
+  {
+    key: 'root',
+    takes: '<names>',
+    text: 'the people with root access to this machine, separated by commas',
+    parse: (answer) => listOf(answer).join(),
+    fallback: () => process.env.SUDO_USER ?? processUser(),
+  },
+  { key: 'law', ...laws, text: 'your jurisdiction, such as DE, or US,DE' },
+  {
+    key: 'provider',
+    takes: '<name>',
+    text: `the hosting provider of this machine, or "${OWN_HARDWARE}" if you own it`,
+    parse: String,
+  },
+  {
+    key: 'provider-law',
+    ...laws,
+    text: 'the hosting provider’s jurisdiction',
+    applies: ({ provider = OWN_HARDWARE }) => provider !== OWN_HARDWARE,
+  },
+  {
+    key: 'self-hosted',
+    isForProviders: true,
+    ...yesOrNo,
+    text: 'whether the server is for your own data, rather than for customers',
+    // A server that accepts legal orders stores its customers' data.
+    fallback: (answers) => (allowsOrders(answers) ? 'no' : 'yes'),
+  },
+  {
+    key: 'account',
+    takes: '<number>',
+    text: 'the 12-digit ID of your company’s account, such as its AWS account ID',
+    parse(answer) {
+      if (parseAccountId(answer) === undefined || answer === OPERATOR_ACCOUNT)
+        throw new NotAllowed(`give twelve digits, other than ${OPERATOR_ACCOUNT}`);
+      return answer;
+    },
+    fallback: none,
+  },
+  ...signInQuestions,
+  ...setting('hsm-allow-list', { fallback: none, isForProviders: true }),
+  {
+    key: 'custodians',
+    isForProviders: true,
+    ...keyFiles(3),
+    text: 'the public SSH keys of custodians, who must approve the operator’s access, such as ana.pub,ben.pub,cho.pub',
+  },
+  {
+    key: 'approvals',
+    isForProviders: true,
+    ...count(1, 22),
+    text: 'how many custodians must approve a request, in addition to the requester',
+    applies: hasCustodians,
+  },
+  {
+    key: 'legal-orders',
+    isForProviders: true,
+    ...yesOrNo,
+    text: 'whether custodians may disclose content under a legal order',
+    applies: hasCustodians,
+  },
+  {
+    key: 'counsel',
+    isForProviders: true,
+    ...keyFiles(2),
+    text: 'the public SSH keys of lawyers, one of whom must also approve an order',
+    applies: allowsOrders,
+  },
+  {
+    key: 'notice-delay-days',
+    isForProviders: true,
+    ...count(0, 3650),
+    text: 'the maximum number of days by which a tenant’s notice of an order may be delayed',
+    applies: allowsOrders,
+  },
+];
+
+/** The remaining settings, which can be given but are never prompted for. */
+export const unaskedSettings: readonly Question[] = passedSettings
+  .filter(({ key }) => questions.every((question) => question.key !== key))
+  .map((row) => ({ ...questionFor(row), applies: never }));

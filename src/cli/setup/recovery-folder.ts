@@ -1,0 +1,84 @@
+/**
+ * Lists the files of the recovery folder, which is kept offline and has everything that a replacement machine
+ * needs besides the backup: the seal (the file that protects the root key), the configuration file, and every
+ * certificate, key and password that the configuration names.
+ *
+ * `lockholm init` copies these files to the folder, `lockholm doctor` compares the copies, and `lockholm init
+ * --restore` puts them back.
+ */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { providerName } from '../../base/aws/issuers.ts';
+import { findUntrustedPart } from '../../base/files/trusted-path.ts';
+import { namedFilesByName, type Settings } from '../../server/settings/settings.ts';
+import { settingRows } from '../../server/settings/table.ts';
+import { DEFAULT_FILE } from '../installation/settings-file.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { namesIn } from './service.ts';
+
+export const SEAL_COPY = 'seal';
+export const SETTINGS_COPY = DEFAULT_FILE;
+
+/**
+ * Returns the file name for the copy of a machine's configuration. A tenant's HSM hosts can share one
+ * recovery folder, so their file names include their zones, which are unique. Other machines have no zones.
+ */
+export const settingsCopyFor = (zones: readonly string[] | null): string =>
+  zones?.length ? `lockholm-${zones.toSorted().join('+')}.yaml` : SETTINGS_COPY;
+
+/** Returns the name of a copy of the settings of any machine, if the folder has one. */
+export const findSettingsCopy = (folder: string): string | undefined =>
+  existsSync(join(folder, SETTINGS_COPY))
+    ? SETTINGS_COPY
+    : namesIn(folder).find((name) => /^lockholm-.+\.yaml$/.test(name));
+
+export interface NamedFile {
+  /**
+   * The file name in the recovery folder. It is derived from the setting, so it stays the same if the file
+   * moves.
+   */
+  readonly copy: string;
+  readonly path: string;
+  /** The setting that names the file. It is absent if that setting is a list. */
+  readonly setting?: keyof Settings;
+}
+
+/**
+ * Throws Failure if another user can change the configuration file. A restore writes the files that it names,
+ * and runs its `seal-command`.
+ */
+export function requireTrusted(config: string): void {
+  const part = findUntrustedPart(config);
+  if (part === undefined) return;
+  throw new Failure(
+    `${config} decides what the restore writes and runs, but another user can change ${part}. Nothing was changed.`,
+    EXIT_USAGE,
+  );
+}
+
+/**
+ * Returns the files that the settings name, except for the seal and the pre-shared key of a key host. That
+ * key has no copy, because the key host replaces it whenever a machine is lost.
+ */
+export function recoveryFiles(settings: Settings): readonly NamedFile[] {
+  const paths: Partial<Record<keyof Settings, string | null>> = {
+    ...namedFilesByName(settings),
+    hsmHostKey: settings.hsmHost && settings.hsmHostKey,
+    volumeHostKey: settings.volumeHost && settings.volumeHostKey,
+  };
+  return [
+    ...settingRows.flatMap(({ name, key }) => {
+      const path = paths[name];
+      return path ? { copy: key, path, setting: name } : [];
+    }),
+    ...settings.hsmHosts.map(({ address: { host, port }, key }) => ({
+      copy: `hsm-host-key-${host.replace(/[^\w.-]/g, '_')}-${port}`,
+      path: key,
+    })),
+    // An account has one file for each issuer, so these names are distinct.
+    ...settings.webIdentityKeys.map(({ issuer, accounts: [first], file }) => ({
+      copy: `web-identity-keys-${encodeURIComponent(providerName(issuer))}-${first}`,
+      path: file,
+    })),
+  ];
+}

@@ -1,0 +1,96 @@
+/**
+ * Reads HSM passwords and unlock codes from a file, standard input, the environment or the terminal. An
+ * argument, which every user of the machine can read, is accepted only for cloudhsm-cli's scripts.
+ */
+import { readFile } from 'node:fs/promises';
+import { createInterface } from 'node:readline';
+import { Option } from 'commander';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
+import { printNotice } from './output.ts';
+import { askHidden } from './prompt.ts';
+import { parseSecrets } from './secrets-file.ts';
+
+export interface Secret {
+  /** The secret's name in messages, such as `password`. */
+  readonly name: string;
+  /** The option that names its file, such as `--password-file`. */
+  readonly option: string;
+  readonly file: string | undefined;
+  /** The value of `passwordOption`. */
+  readonly argument?: string | undefined;
+  readonly variable: string;
+  readonly question: string;
+  /** Asks twice, because the input is not shown. */
+  readonly twice: boolean;
+}
+
+export const STDIN = '-';
+
+/** Returns cloudhsm-cli's `--password`. `instead` is the name of the option for a file. */
+export const passwordOption = (instead: string) =>
+  new Option(
+    '--password <password>',
+    'the password, as in cloudhsm-cli; other users of this machine can see it',
+  ).conflicts(instead);
+
+/**
+ * Reads a secret from its file if one is named, else from the environment, else from a prompt. Rejects with a
+ * Failure.
+ */
+export async function readSecret(secret: Secret): Promise<string> {
+  const { file, variable, name, option } = secret;
+  if (secret.argument !== undefined) {
+    printNotice(`Other users of this machine can see --password. Prefer ${option} FILE.`);
+    return secret.argument;
+  }
+  const found = file === undefined ? undefined : await fromFile(file, secret);
+  if (found === '') throw new Failure(`The ${name} from ${option} ${file} is empty.`, EXIT_USAGE);
+  return found ?? (process.env[variable] || promptForSecret(secret));
+}
+
+/**
+ * Reads the first line of a file, or the next line of standard input, which can have several secrets. From a
+ * key store's secrets file, it reads the matching field, and returns undefined if that is missing.
+ */
+async function fromFile(file: string, { name, option, variable }: Secret): Promise<string | undefined> {
+  const text =
+    file === STDIN
+      ? ((await nextLine()) ?? '')
+      : await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
+          throw new Failure(
+            `The ${name} cannot be read from ${option} ${file} (${error.code}).`,
+            EXIT_USAGE,
+            error,
+          );
+        });
+  const store = parseSecrets(text);
+  if (store === undefined) return text.split(/\r?\n/, 1)[0] ?? '';
+  if (file === STDIN)
+    throw new Failure(
+      `A key store’s file cannot come from standard input: name it with ${option}.`,
+      EXIT_USAGE,
+    );
+  if (variable === HSM_PASSWORD) return store.password;
+  if (variable === HSM_UNLOCK_CODE) return store.unlockCode;
+  throw new Failure(`${file} has the secrets of a key store, and no ${name}.`, EXIT_USAGE);
+}
+
+let stdinLines: AsyncIterator<string> | undefined;
+
+/** Returns the next line of standard input, or undefined at its end. */
+export async function nextLine(): Promise<string | undefined> {
+  stdinLines ??= createInterface({ input: process.stdin, terminal: false })[Symbol.asyncIterator]();
+  const { value, done } = await stdinLines.next();
+  return done ? undefined : value;
+}
+
+async function promptForSecret({ question, name, option, variable, twice }: Secret): Promise<string> {
+  const instead =
+    `Give the ${name} with ${option} FILE (- for standard input) or in ${variable}: ` +
+    'there is no terminal to prompt on.';
+  const first = await askHidden(`${question}: `, instead);
+  if (twice && (await askHidden(`${question}, again: `, instead)) !== first)
+    throw new Failure(`The entries do not match; nothing was done.`, EXIT_USAGE);
+  return first;
+}

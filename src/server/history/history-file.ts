@@ -1,0 +1,61 @@
+/**
+ * Stores what a node has seen of the database in a file in its data folder, where a rollback of the database
+ * cannot undo it: docs/internals/formats/history.md.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { historyPath } from '../../base/files/data-files.ts';
+import { replaceFileDurably } from '../../base/files/durable-file.ts';
+import { coalesceRuns } from '../../base/scheduling/coalesce-runs.ts';
+import type { TreeRecord } from '../platform/audit/tree-rows.ts';
+import type { History } from './history.ts';
+
+export type SignedHead = Pick<TreeRecord, 'size' | 'root'>;
+
+export interface Remembered {
+  /** Absent on a single server, where this file would be rolled back together with the database. */
+  readonly history?: History | undefined;
+  /** The last nodes that this one has seen running. */
+  readonly nodes?: readonly string[];
+  /** The tree of the last checkpoint of each log, by origin. */
+  readonly signed?: Readonly<Record<string, SignedHead>>;
+}
+
+/** The history file of one data folder. The constructor reads it, and `update` rewrites it atomically. */
+export class HistoryFile {
+  readonly path: string;
+  /**
+   * Whether the file could not be parsed. A damaged file is never overwritten, so that the operator can
+   * inspect it.
+   */
+  readonly isDamaged: boolean;
+  #content: Remembered;
+
+  constructor(data: string) {
+    this.path = historyPath(data);
+    const content = parse(existsSync(this.path) ? readFileSync(this.path, 'utf8') : '{}');
+    this.isDamaged = content === undefined;
+    this.#content = content ?? {};
+  }
+
+  get content(): Remembered {
+    return this.#content;
+  }
+
+  /** Changes `content` at once, and resolves when the file is durable. */
+  async update(change: Remembered): Promise<void> {
+    this.#content = { ...this.#content, ...change };
+    if (!this.isDamaged) await this.#write();
+  }
+
+  readonly #write = coalesceRuns(() =>
+    replaceFileDurably(this.path, `${JSON.stringify(this.#content)}\n`, 0o600),
+  );
+}
+
+function parse(text: string): Remembered | undefined {
+  try {
+    return Object(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+}
