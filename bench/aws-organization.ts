@@ -9,7 +9,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { AwsReport } from '../src/custody/aws/judge/report.ts';
+import type { AwsReport } from '../src/custody/aws/evaluate/report.ts';
 import { startOrganization } from '../test/custody/aws/organization-stand-in.ts';
 import { lockholmMain } from '../test/support/environment.ts';
 

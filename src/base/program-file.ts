@@ -15,7 +15,7 @@ export const programs = [
   'keys/hsm-host/main',
   'keys/hsm-host/broker/main',
   'keys/volume-host/main',
-  'server/front/main',
+  'server/api-process/main',
   'server/operator/init/check-main',
   'keys/seal/device-main',
   'server/services/s3/content/body-worker',

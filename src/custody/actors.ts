@@ -4,8 +4,8 @@
  * of the operator's people together, and the government of each jurisdiction.
  */
 
+import type { Judged } from './evaluate-facts.ts';
 import { OPERATOR, partyKinds } from './facts.ts';
-import type { Judged } from './judge.ts';
 import { declaredLaws, partiesUnderLaw } from './rules/authority.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
 

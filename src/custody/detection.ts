@@ -5,8 +5,8 @@
  */
 import type { NoticedBy } from './answers.ts';
 import { type Coalition, coversAny } from './evaluate/coalition.ts';
+import { goal, type Judged, type Question, type Solution } from './evaluate-facts.ts';
 import { TENANT } from './facts.ts';
-import { goal, type Judged, type Question, type Solution } from './judge.ts';
 import { KEY_HOST_KEY } from './names.ts';
 import { type Clause, ruleNumbers } from './rules/clause.ts';
 

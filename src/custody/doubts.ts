@@ -3,8 +3,8 @@
  * a party (a person, company or role), together with the step that would resolve it.
  */
 
+import type { Judged } from './evaluate-facts.ts';
 import type { FactOf } from './facts.ts';
-import type { Judged } from './judge.ts';
 import { decryptsSubject, exposuresTo } from './kept-secrets.ts';
 import { ANYBODY, encryptedCopyName, LOCKED_COPY, OBJECT_KEY, UNENCRYPTED, VOLUME_KEY } from './names.ts';
 import { doubtAbout, hasUnknownOrigin } from './rules/unknown.ts';

@@ -4,8 +4,8 @@
  */
 import type { Actor } from './actors.ts';
 import type { Coalition } from './evaluate/coalition.ts';
+import { goal, type Judged, type Question } from './evaluate-facts.ts';
 import type { Fact } from './facts.ts';
-import { goal, type Judged, type Question } from './judge.ts';
 import { type Atom, type Clause, member } from './rules/clause.ts';
 import { type NeededParties, opening } from './rules/verdict.ts';
 import { partiesNeededBy } from './table.ts';

@@ -7,8 +7,8 @@
 
 import type { Actor } from './actors.ts';
 import { coversAny } from './evaluate/coalition.ts';
+import { goal, type Judged, type Question } from './evaluate-facts.ts';
 import type { FactOf } from './facts.ts';
-import { goal, type Judged, type Question } from './judge.ts';
 import { encryptedCopyName, LOCKED_COPY, OBJECT_KEY, SEAL, VOLUME_KEY } from './names.ts';
 import { has, reach } from './rules/clause.ts';
 

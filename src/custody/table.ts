@@ -1,8 +1,8 @@
 /**
- * Computes the custody table of a key or object (the "subject") from the evaluation in judge.ts. The table
- * has a row for each actor (one or more parties) and a column for each question: can the actor obtain the key
- * material, use the key, or see plaintext? Each cell has a verdict, which states whose help the actor needs,
- * both now and after the server's next start.
+ * Computes the custody table of a key or object (the "subject") from the evaluation in evaluate-facts.ts. The
+ * table has a row for each actor (one or more parties) and a column for each question: can the actor obtain
+ * the key material, use the key, or see plaintext? Each cell has a verdict, which states whose help the actor
+ * needs, both now and after the server's next start.
  */
 
 import type { Actor } from './actors.ts';
@@ -10,8 +10,15 @@ import { isUnknown, type Need, type Verdict, type Way } from './answers.ts';
 import { createDetection, type DetectionOf } from './detection.ts';
 import type { Coalition } from './evaluate/coalition.ts';
 import type { Ways } from './evaluate/fixpoint.ts';
+import {
+  goal,
+  type Judged,
+  materialsOf,
+  type Question,
+  type Solution,
+  type Subject,
+} from './evaluate-facts.ts';
 import type { FactOf, Facts } from './facts.ts';
-import { goal, type Judged, materialsOf, type Question, type Solution, type Subject } from './judge.ts';
 import { createKeptSecretsCheck } from './kept-secrets.ts';
 import { has, World } from './rules/clause.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';

@@ -3,8 +3,8 @@
  * entries and times. Such subjects have the same verdicts, so each group is evaluated once.
  */
 import { createHash } from 'node:crypto';
+import type { Subject } from './evaluate-facts.ts';
 import { type Fact, factsOfKind } from './facts.ts';
-import type { Subject } from './judge.ts';
 import { encryptedCopyName } from './names.ts';
 
 /**

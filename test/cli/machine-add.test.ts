@@ -13,7 +13,7 @@ import { registerSet } from '../../src/cli/commands/admin/set.ts';
 import { registerAdd } from '../../src/cli/commands/machine/add.ts';
 import { registerCode } from '../../src/cli/commands/machine/code.ts';
 import { loadSettingsFile } from '../../src/cli/installation/machine-settings.ts';
-import { createCode } from '../../src/keys/hosts/admission.ts';
+import { createCode } from '../../src/keys/hosts/enrollment.ts';
 import {
   HSM_HOST,
   KEY_HOST,
@@ -23,7 +23,7 @@ import {
 } from '../../src/keys/hosts/preshared-key.ts';
 import { ServerListener } from '../../src/keys/hosts/server-listener.ts';
 import { VOLUME_HOST } from '../../src/keys/volume-host/layout.ts';
-import { remoteVolumeHost } from '../../src/server/front/hosts.ts';
+import { remoteVolumeHost } from '../../src/server/api-process/hosts.ts';
 import { listenAddress } from '../../src/server/settings/parsers.ts';
 import { temporaryRows } from '../server/platform/database/temporary.ts';
 import { inThisProcess, lockholm } from '../support/command-line.ts';

@@ -11,7 +11,7 @@ import { loadSettingsFile } from '../../src/cli/installation/machine-settings.ts
 import { readSealState } from '../../src/server/key-host/commands.ts';
 import { machineKinds } from '../../src/server/platform/machines/kinds.ts';
 import { kindNames } from '../../src/server/platform/machines/names.ts';
-import { read } from '../house/source.ts';
+import { read } from '../architecture/source.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 

@@ -1,8 +1,8 @@
 /** A custody table as text, to compare whole tables. */
 import { actorsOf } from '../../src/custody/actors.ts';
 import { cellText } from '../../src/custody/answers.ts';
+import { judge, type Question, type Subject } from '../../src/custody/evaluate-facts.ts';
 import type { Facts } from '../../src/custody/facts.ts';
-import { judge, type Question, type Subject } from '../../src/custody/judge.ts';
 import { verdictsOf } from '../../src/custody/table.ts';
 import { KEY } from './arrangement.ts';
 

@@ -7,11 +7,11 @@ import { test } from 'node:test';
 import { actorsOf } from '../../src/custody/actors.ts';
 import { cellText, fullText } from '../../src/custody/answers.ts';
 import { TooManyWays } from '../../src/custody/evaluate/fixpoint.ts';
+import { judge, type Question } from '../../src/custody/evaluate-facts.ts';
 import { explain } from '../../src/custody/explain.ts';
 import type { Fact, Facts, FactWithoutBasis } from '../../src/custody/facts.ts';
-import { judge, type Question } from '../../src/custody/judge.ts';
 import { exposuresOfSubject } from '../../src/custody/table.ts';
-import { pathSteps, stepLines } from '../../src/server/custody/words/proof-steps.ts';
+import { pathSteps, stepLines } from '../../src/server/custody/text/proof-steps.ts';
 import { arrange, cluster, KEY, MATERIAL, OBJECT } from './arrangement.ts';
 import { custodyTable } from './cells.ts';
 

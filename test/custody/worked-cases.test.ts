@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Subject } from '../../src/custody/judge.ts';
+import type { Subject } from '../../src/custody/evaluate-facts.ts';
 import { type Arrangement, arrange, cluster, KEY, OBJECT } from './arrangement.ts';
 import { cellsOf } from './cells.ts';
 import { type Access, alone, both, needs, onlyThrough } from './verdicts.ts';

@@ -1,6 +1,6 @@
 /**
- * Every parser that a stranger, a tenant or a peer can reach. test/house/parsers.test.ts keeps the list
- * complete.
+ * Every parser that a stranger, a tenant or a peer can reach. test/architecture/parsers.test.ts keeps the
+ * list complete.
  */
 import type { Targets } from './target.ts';
 import { migrationTargets } from './targets/migration.ts';
@@ -34,8 +34,8 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'cli/commands/xks/',
     'base/crypto/pkcs11-uri.ts',
     'base/net/proxy.ts',
-    'custody/aws/judge/report.ts',
-    'custody/aws/judge/selection.ts',
+    'custody/aws/evaluate/report.ts',
+    'custody/aws/evaluate/selection.ts',
     'custody/facts-file.ts',
     'server/custody/rate/fail-if.ts',
     'keys/seal/file/',

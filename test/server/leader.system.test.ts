@@ -1,5 +1,5 @@
 /**
- * The leader, and what nodes keep in memory: docs/internals/decisions/several-nodes.md. The tests run in
+ * The leader, and what nodes keep in memory: docs/internals/decisions/high-availability.md. The tests run in
  * order on one cluster.
  */
 
@@ -20,8 +20,8 @@ import { readArchive, waitForArchive } from '../../src/cli/commands/orders/archi
 import { describeOrder } from '../../src/cli/commands/orders/show.ts';
 import { loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
 import { nextSealPath } from '../../src/keys/seal/server-seal.ts';
-import { node as nodeDeployment } from '../../src/server/front/node.ts';
-import { openStoreAndJournal } from '../../src/server/front/store-and-journal.ts';
+import { node as nodeDeployment } from '../../src/server/api-process/node.ts';
+import { openStoreAndJournal } from '../../src/server/api-process/store-and-journal.ts';
 import { LiveSettings } from '../../src/server/settings/live.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
@@ -75,7 +75,7 @@ async function until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
 
 /** The supervisor is frozen too, or it would restart the engines. */
 function freeze({ pid }: TestServer): void {
-  for (const each of [pid, ...processesOf(pid, 'server/front/main')]) {
+  for (const each of [pid, ...processesOf(pid, 'server/api-process/main')]) {
     frozen.add(each);
     process.kill(each, 'SIGSTOP');
   }
@@ -158,7 +158,7 @@ test('the key of a bucket leaves the memory of another node when the bucket is d
   const counts = () => [...other.logged().matchAll(/open bucket keys: (\d+)/g)].map(([, count]) => count);
   async function openKeys(): Promise<string | undefined> {
     const { length } = counts();
-    for (const pid of processesOf(other.pid, 'server/front/main')) process.kill(pid, 'SIGUSR2');
+    for (const pid of processesOf(other.pid, 'server/api-process/main')) process.kill(pid, 'SIGUSR2');
     await until(() => counts().length > length);
     return counts().at(-1);
   }

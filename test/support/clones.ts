@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { projectFiles } from '../house/source.ts';
+import { projectFiles } from '../architecture/source.ts';
 import { processesOf } from './processes.ts';
 
 const root = join(import.meta.dirname, '..', '..');

@@ -1,6 +1,7 @@
 /** Both lanes of an engine in the test's own process, without sockets or a sandbox. */
+
+import { helloHandler } from '../../src/keys/engine/api-process-connection.ts';
 import { Domain } from '../../src/keys/engine/domain.ts';
-import { helloHandler } from '../../src/keys/engine/front-connection.ts';
 import { fastLane } from '../../src/keys/engine/lanes/fast.ts';
 import type { Handlers } from '../../src/keys/engine/lanes/lane.ts';
 import { slowLane } from '../../src/keys/engine/lanes/slow.ts';

@@ -10,7 +10,7 @@ import { programEnvironment } from './environment.ts';
 const [, , folder = '', mode = '', drainMs] = process.argv;
 const supervisor = startSupervisor({
   front: {
-    main: join(import.meta.dirname, 'front-fixture.ts'),
+    main: join(import.meta.dirname, 'api-process-fixture.ts'),
     argv: [folder, mode],
     settings: {},
     env: programEnvironment,

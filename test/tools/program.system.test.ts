@@ -1,6 +1,6 @@
 /**
- * When a clone builds its program. The bundler is a stand-in: test/house/build.system.test.ts runs the real
- * one.
+ * When a clone builds its program. The bundler is a stand-in: test/architecture/build.system.test.ts runs the
+ * real one.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';

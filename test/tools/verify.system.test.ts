@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { filesOfTier } from '../../tools/test/tiers.ts';
 import { selectShard } from '../../tools/verify/plan.ts';
-import { root } from '../house/source.ts';
+import { root } from '../architecture/source.ts';
 import { Clone } from './clone.ts';
 
 describe('a run', () => {

@@ -17,7 +17,11 @@ export interface Result extends Omit<TestRun, 'output'> {
 const resultFile = (test: string) => inRoot('coverage', 'results', `${test}.json`);
 
 /** House rules judge the source's text, and the others run only a copy or a package of the project. */
-const UNMEASURED = ['test/house/*', 'test/system/platforms/*', 'test/system/docs/new-service.system.test.ts'];
+const UNMEASURED = [
+  'test/architecture/*',
+  'test/system/platforms/*',
+  'test/system/docs/new-service.system.test.ts',
+];
 
 /** Returns the files of both tiers. */
 export const listTests = () => globSync('test/**/*.test.ts', { exclude: UNMEASURED }).sort();

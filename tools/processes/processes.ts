@@ -1,6 +1,6 @@
 /**
  * Lockholm's processes, with the secrets that each can see. docs/internals/processes.md shows this table, and
- * test/house/ checks it.
+ * test/architecture/ checks it.
  */
 import { parseFile } from './imports.ts';
 
@@ -85,7 +85,7 @@ export const processes: readonly Process[] = [
   {
     name: 'front, with its threads, confined',
     entries: [
-      'server/front/main.ts',
+      'server/api-process/main.ts',
       'server/platform/database/sqlite/worker.ts',
       'server/platform/database/sqlite/erase-worker.ts',
       'server/platform/database/sqlite/checkpoint-worker.ts',

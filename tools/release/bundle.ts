@@ -1,7 +1,7 @@
 /**
  * node tools/release/bundle.ts <folder> [module] [hidden]: bundles each program of src/ with its libraries.
- * Common modules go to `shared/`, and those of the front to `front/`. Unbundled, a server spends most of its
- * startup time loading a thousand modules. Tests name a module to add to the front. Coverage asks for
+ * Common modules go to `shared/`, and those of the front to `api-process/`. Unbundled, a server spends most
+ * of its startup time loading a thousand modules. Tests name a module to add to the front. Coverage asks for
  * `hidden` source maps, which no bundle refers to.
  */
 import { basename } from 'node:path';
@@ -13,9 +13,9 @@ const [dir, frontModule, sourcemap] = process.argv.slice(2);
 if (!dir) throw new Error('Give a folder for the bundles.');
 
 const addToFront: Plugin = {
-  name: 'add-to-front',
+  name: 'add-to-api-process',
   transform: {
-    filter: { id: /src\/server\/front\/main\.ts$/ },
+    filter: { id: /src\/server\/api-process\/main\.ts$/ },
     handler: (code) => ({ map: null, code: `${code}\nimport ${JSON.stringify(frontModule)};` }),
   },
 };
@@ -74,7 +74,7 @@ const bundle = async (
 /** These programs cannot use shared modules, because their sandbox lets them read only their own folder. */
 const sandboxed = ['keys/engine/main', 'keys/hsm/main'];
 /** These programs have most of their code in common. */
-const front = ['server/front/main', 'server/custody/thread/worker', 'server/operator/init/check-main'];
+const front = ['server/api-process/main', 'server/custody/thread/worker', 'server/operator/init/check-main'];
 /**
  * The other programs are small, and each gets its own copy of common modules. Sharing would split them into
  * dozens of files, and Node takes about a millisecond to load each file.
@@ -89,6 +89,6 @@ const startup: CodeSplittingGroup = {
   test: (id) => id !== inRoot('src/main.ts'),
 };
 await bundle(['main'], { groups: [...splitting.groups, startup] });
-await bundle(front, splitting, 'front/');
+await bundle(front, splitting, 'api-process/');
 for (const program of small) await bundle([program], splitting, `shared/${program.replaceAll('/', '-')}-`);
 for (const program of sandboxed) await bundle([program], false);

@@ -13,7 +13,7 @@ const [folder] = process.argv.slice(2);
 if (!folder) throw new Error('Give the folder of a build.');
 
 // Node compiles all modules before it links them. The import of a missing name fails then, so nothing runs.
-const front = pathToFileURL(join(folder, 'server/front/main.js'));
+const front = pathToFileURL(join(folder, 'server/api-process/main.js'));
 const importer = `data:text/javascript,${encodeURIComponent(`import { missing } from "${front}";`)}`;
 const script = 'import(process.argv[1]).catch(() => {})';
 // V8 accepts compiled code only under the flags with which it was made.

@@ -5,7 +5,7 @@ export const SHARED: readonly string[] = [
   'src/base/',
   'src/main.ts',
   'src/keys/engine/',
-  'src/server/front/',
+  'src/server/api-process/',
   'src/server/platform/api/',
   'src/server/platform/audit/',
   'src/server/platform/auth/',

@@ -119,5 +119,5 @@ export const isSelectedBy = (changes: Changes, test: string): boolean =>
  */
 export function isQuickTestSelectedBy(changes: Changes, test: string): boolean {
   const hasOnlyPages = changes.length > 0 && changes.every(isPage);
-  return !hasOnlyPages || test.startsWith('test/house/') || isSelectedBy(changes, test);
+  return !hasOnlyPages || test.startsWith('test/architecture/') || isSelectedBy(changes, test);
 }

@@ -5,7 +5,7 @@
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
 import { useState } from 'react';
-import { allLaws, lawName } from '../../../src/custody/laws.ts';
+import { allLaws, lawName } from '../../../src/custody/jurisdictions.ts';
 import type { Reader } from '../api/lockholm.ts';
 import { toneOf, Verdict } from './verdict.tsx';
 

@@ -4,7 +4,7 @@
 import Button from '@cloudscape-design/components/button';
 import { useIsFetching } from '@tanstack/react-query';
 import { terms } from '../../../src/custody/levels.ts';
-import { setUpWords } from '../../../src/custody/set-up-words.ts';
+import { setUpWords } from '../../../src/custody/set-up-text.ts';
 import type {
   CompareEncryptionResponse,
   CustodySubject,
@@ -17,6 +17,7 @@ import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { Time } from '../components/time.tsx';
 import { AnswerPanel } from './answer.tsx';
+import { WayTable } from './encryption-options.tsx';
 import { useCustody, useFindingPages } from './queries.ts';
 import { parents } from './question.ts';
 import { readerOf, useAccount } from './subjects.tsx';
@@ -30,7 +31,6 @@ import {
   Verdict,
   Warnings,
 } from './verdict.tsx';
-import { WayTable } from './ways.tsx';
 import './report.css';
 
 const MAX_NAMES = 5;

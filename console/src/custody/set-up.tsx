@@ -5,8 +5,8 @@
 import FormField from '@cloudscape-design/components/form-field';
 import Select, { type SelectProps } from '@cloudscape-design/components/select';
 import { useState } from 'react';
-import { allLaws, lawName } from '../../../src/custody/laws.ts';
-import { hasProvider, isUndeclared, lawsWords, providerLaws } from '../../../src/custody/set-up-words.ts';
+import { allLaws, lawName } from '../../../src/custody/jurisdictions.ts';
+import { hasProvider, isUndeclared, lawsWords, providerLaws } from '../../../src/custody/set-up-text.ts';
 import type { SetUp } from '../api/lockholm.ts';
 
 const laws: readonly SelectProps.Option[] = allLaws

@@ -12,12 +12,12 @@ import { LinkButton } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { AnswerPanel, Proof } from '../custody/answer.tsx';
+import { type Cell, PRICES, WayTable } from '../custody/encryption-options.tsx';
 import { useCustody } from '../custody/queries.ts';
 import { custodyPath } from '../custody/question.ts';
 import { SetUpQuestions } from '../custody/set-up.tsx';
 import { Assumptions, Legend, Warnings } from '../custody/verdict.tsx';
-import { type Cell, PRICES, WayTable } from '../custody/ways.tsx';
-import { KeepAnswers } from './keep-answers.tsx';
+import { KeepAnswers } from './save-answers.tsx';
 import './home.css';
 
 const NOT_ALLOWED =

@@ -3,7 +3,7 @@
  *
  * A caller must state a `Route`: which proxies apply, and which CAs it trusts. Neither has a default, because
  * the right answer differs between commands, buckets, token issuers and addresses that tenants choose.
- * test/house/connections.test.ts rejects code that connects in another way.
+ * test/architecture/connections.test.ts rejects code that connects in another way.
  */
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent, type RequestOptions } from 'node:https';

@@ -8,7 +8,7 @@ import { createAgent, DIRECT, readBody, startRequest } from '../../base/net/outg
 import { type SealState, waitingFor } from '../../keys/seal/state.ts';
 import { findOperatorSocket } from '../../server/operator/socket.ts';
 import type { ExactInput, OperatorName, OperatorOutput } from '../../server/platform/service/operator/api.ts';
-import { HELD, type Hold } from '../../server/recovery/hold.ts';
+import { HELD, type Hold } from '../../server/recovery/recovery-mode.ts';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 import { permitChange, sealChangeOf } from './seal-permit.ts';

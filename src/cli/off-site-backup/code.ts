@@ -1,5 +1,5 @@
 /**
- * The two codes that enroll an off-site backup machine: docs/internals/decisions/pulled-copy.md.
+ * The two codes that enroll an off-site backup machine: docs/internals/decisions/off-site-backup.md.
  *
  * Neither machine trusts the other. A code is therefore only a label and the 32 bytes of an Ed25519 public
  * key. It has no address, path or option, and none of its text is copied to a file: the receiver encodes the

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { processUser } from '../../base/processes/process-user.ts';
-import { OWN_HARDWARE } from '../../custody/laws.ts';
+import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { backupName, PULLED_COPY } from '../../custody/names.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { callOperator, OperatorFailure } from '../client/operator-client.ts';

@@ -9,7 +9,7 @@
 import { hostname } from 'node:os';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
-import { type Law, OWN_HARDWARE, parseLaw, unknownLaw } from '../../custody/laws.ts';
+import { type Law, OWN_HARDWARE, parseLaw, unknownLaw } from '../../custody/jurisdictions.ts';
 import {
   DATABASE,
   deviceName,
@@ -31,7 +31,7 @@ import type {
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { type DeclaredNames, issuerNamed, OURSELVES } from './declared-names.ts';
 import { pulledCopy, pulledSince } from './declared-off-site-backup.ts';
-import { companyBehind } from './rented-issuers.ts';
+import { companyBehind } from './hosted-identity-providers.ts';
 
 export const IN_MACHINE = 'here';
 

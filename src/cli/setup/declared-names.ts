@@ -9,7 +9,7 @@ import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
 import { builtInParties, issuerOfParty, issuerParty, OWNER } from '../../custody/names.ts';
 import { canHaveLaw, isPlaceholder } from '../../server/custody/collect/parties/placeholders.ts';
-import { partyWords } from '../../server/custody/words/party-names.ts';
+import { partyWords } from '../../server/custody/text/party-names.ts';
 import type { Custodians } from '../../server/operator/custodians/operations/describe-custodians.ts';
 import { fetchReport } from '../client/custody-report.ts';
 import { askServer } from '../client/operator-client.ts';

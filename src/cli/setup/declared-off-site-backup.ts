@@ -1,9 +1,9 @@
 /**
  * Converts `--pulled-copy` and `--pulled-since` of `lockholm custody declare` into facts about the off-site
- * backup: who holds it, and how old its data is. server/custody/records/pulled-copy.ts reads those facts.
+ * backup: who holds it, and how old its data is. server/custody/records/off-site-backup.ts reads those facts.
  */
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
-import { OWN_HARDWARE } from '../../custody/laws.ts';
+import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { backupName, PULLED_COPY } from '../../custody/names.ts';
 import type { DeclaredItem, Replacement } from '../installation/declarations-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';

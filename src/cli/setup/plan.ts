@@ -22,7 +22,7 @@ import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { declareAnswers, lawsOf } from './declared-answers.ts';
 import { DeclaredNames } from './declared-names.ts';
-import { chooseSnapshotFolder } from './lone-snapshots.ts';
+import { chooseSnapshotFolder } from './on-demand-backups.ts';
 import { type Answers, machineQuestions, passedSettings, peopleIn, SEAL_NEEDS } from './questions.ts';
 import { consoleSettings, planSignIn, type SignInPlan } from './sign-in.ts';
 

@@ -29,7 +29,7 @@ import { LAUNCHER, type Layout } from '../installation/layout.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
-import { findChosenSnapshotFolder } from './lone-snapshots.ts';
+import { findChosenSnapshotFolder } from './on-demand-backups.ts';
 import type { MachinePlan, Plan, Site } from './plan.ts';
 import { SETTINGS_COPY } from './recovery-folder.ts';
 import {

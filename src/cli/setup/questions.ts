@@ -10,7 +10,7 @@ import { parseDocument } from 'yaml';
 import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
 import { OPERATOR_ACCOUNT, parseAccountId } from '../../base/ids.ts';
 import { processUser } from '../../base/processes/process-user.ts';
-import { OWN_HARDWARE } from '../../custody/laws.ts';
+import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { parsePostgresUrl } from '../../server/platform/database/postgres/address.ts';
 import { machinesRow } from '../../server/settings/machines.ts';

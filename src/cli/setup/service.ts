@@ -15,7 +15,7 @@ import type { Settings } from '../../server/settings/settings.ts';
 import { CHECKS, LAUNCHER } from '../installation/layout.ts';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
-import { findChosenSnapshotFolder } from './lone-snapshots.ts';
+import { findChosenSnapshotFolder } from './on-demand-backups.ts';
 import type { Site } from './plan.ts';
 
 const packaging = join(programFolder, '..', 'packaging');

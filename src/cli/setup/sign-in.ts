@@ -19,7 +19,7 @@ import { assertDefined } from '../../base/ids.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { asWord, printable } from '../../base/text/printable.ts';
 import { normalisePolicy } from '../../policy/normalise.ts';
-import { isIdentifying } from '../../policy/open-sign-in.ts';
+import { isIdentifying } from '../../policy/sso-trust.ts';
 import { loginLine } from '../../server/operator/tls/login-line.ts';
 import { CONSOLE_ADDRESS } from '../../server/settings/console.ts';
 import type { Settings } from '../../server/settings/settings.ts';

@@ -2,7 +2,7 @@
  * Custody rule 19 (docs/internals/custody-model.md): the parties (people, companies and roles) that the
  * government of a jurisdiction (`law`) can compel.
  */
-import { type Law, lawsOverlap, parseLaw } from '../laws.ts';
+import { type Law, lawsOverlap, parseLaw } from '../jurisdictions.ts';
 import type { World } from './clause.ts';
 
 /**

@@ -8,7 +8,7 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { listenOptions, peerAddress } from '../../base/net/dual-stack.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
-import { type Admissions, isAdmissionIdentity } from './admission.ts';
+import { type Admissions, isAdmissionIdentity } from './enrollment.ts';
 import type { HostKind } from './preshared-key.ts';
 import { keepAlive, tlsOptionsFor } from './tls.ts';
 

@@ -9,7 +9,7 @@ import { peerAddress } from '../../base/net/dual-stack.ts';
 import { addressMatcher } from '../../base/net/trusted-proxies.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
-import { Admissions } from './admission.ts';
+import { Admissions } from './enrollment.ts';
 import { EXCHANGE_PREFIX, type LastCommit } from './last-commit.ts';
 import { type HostKind, HSM_HOST, isServerIdentity } from './preshared-key.ts';
 import { PskListener } from './psk-listener.ts';

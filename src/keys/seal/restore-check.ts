@@ -4,9 +4,9 @@
  */
 
 import { existsSync } from 'node:fs';
-import { type FindShares, tryToOpen } from './backup-key.ts';
 import { SealError } from './file/error.ts';
 import { opensDomainState } from './file/opens-domain.ts';
+import { type FindShares, tryToOpen } from './offline-unseal.ts';
 import type { SealFileSettings } from './program.ts';
 import { retiredPath, type ServerSeal } from './server-seal.ts';
 import type { SealedPoint } from './state.ts';

@@ -11,7 +11,7 @@ import { nodePath, storePath } from '../../base/files/data-files.ts';
 import { isRefusedBySandbox } from '../../base/processes/confined.ts';
 import { printable } from '../../base/text/printable.ts';
 import { BackupError } from './errors.ts';
-import type { Point } from './repository/point.ts';
+import type { Point } from './repository/recovery-point.ts';
 import type { BackupSource } from './write/source.ts';
 
 /**

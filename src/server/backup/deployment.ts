@@ -1,6 +1,6 @@
 /**
  * The backup behavior that differs between a single server and a node of a high-availability cluster. The API
- * process supplies it as part of its `Deployment`: see ../front/backup-deployments.ts. In every method,
+ * process supplies it as part of its `Deployment`: see ../api-process/backup-deployments.ts. In every method,
  * `data` is the data folder of the API process.
  */
 
@@ -28,7 +28,7 @@ export interface BackupDeployment {
   isHeld(data: string): boolean;
   /**
    * Records recovery mode, so that `isHeld` returns true. Nodes store that state in their database instead.
-   * See `storeHold` in stored-hold.ts.
+   * See `storeHold` in stored-recovery-mode.ts.
    */
   hold(data: string, time: number): void;
   /** Whether a failover has lost the recovery point with this hash, and that loss was recorded. */

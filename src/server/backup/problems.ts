@@ -9,7 +9,7 @@ import type { Problems } from '../platform/service/problems.ts';
 import { idsWhere, listed } from '../platform/service/problems.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { listBackups } from './record.ts';
-import { shortfallText } from './repository/point.ts';
+import { shortfallText } from './repository/recovery-point.ts';
 import type { BackupParts } from './status.ts';
 import type { CapturedDisk } from './volumes/captures.ts';
 import { capturedTimes } from './volumes/captures.ts';
@@ -62,7 +62,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       advice:
         'Run `lockholm recover`, which shows what was lost and how to continue. If this is a copy that was started by mistake, stop it.',
       // In recovery mode, the API process reports this itself, before the monitor exists
-      // (server/front/held.ts).
+      // (server/api-process/recovery-mode.ts).
       detect: () => undefined,
     },
     VolumeBackupStale: {

@@ -7,7 +7,7 @@ import type { Rows, Stored } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
 import { defineTable } from '../platform/database/table.ts';
 import type { ClusterImage } from '../services/cloudhsm/index.ts';
-import type { Point } from './repository/point.ts';
+import type { Point } from './repository/recovery-point.ts';
 
 /**
  * The record of one backup.

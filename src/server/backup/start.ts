@@ -41,16 +41,16 @@ import type { Suspension } from './restore/suspension.ts';
 import { CleanStop } from './stop/clean-stop.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { runHandOvers } from './stop/run-hand-overs.ts';
-import { refuseHeld } from './stored-hold.ts';
+import { refuseHeld } from './stored-recovery-mode.ts';
 import { Captures } from './volumes/captures.ts';
 import { fillReplacementHosts } from './volumes/replacement-host.ts';
 import type { Backup } from './write/backup.ts';
 import type { CommitTracker } from './write/commit-tracker.ts';
 import type { ContinuousParts } from './write/continuous-parts.ts';
 import { cutInstant } from './write/log-copy.ts';
-import { LoneSnapshots } from './write/lone-snapshots.ts';
-import type { SessionParts } from './write/own-head.ts';
-import { readOwnHead } from './write/own-head.ts';
+import { LoneSnapshots } from './write/on-demand-backups.ts';
+import type { SessionParts } from './write/rollback-check.ts';
+import { readOwnHead } from './write/rollback-check.ts';
 import type { BackupSource } from './write/source.ts';
 
 /** How long the leader's published progress counts as recent. It allows for clock skew between nodes. */

@@ -3,12 +3,12 @@
 import type { ValueOf } from '../../base/aws/operator-shapes.ts';
 import { count, flag, isoTime, listOf, structure, text } from '../../base/aws/operator-shapes.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
-import { shortfallText, staleClusterText } from './repository/point.ts';
+import { shortfallText, staleClusterText } from './repository/recovery-point.ts';
 import type { Suspension } from './restore/suspension.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
 import type { Backup } from './write/backup.ts';
-import type { LoneSnapshots, TargetBounds } from './write/lone-snapshots.ts';
+import type { LoneSnapshots, TargetBounds } from './write/on-demand-backups.ts';
 
 /** What the operator's operations on backups use. */
 export interface BackupParts {

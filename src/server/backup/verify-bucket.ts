@@ -10,7 +10,7 @@ import { openOutline } from './repository/archive.ts';
 import { bucketRepository, generationOfCopy, listKeys, type ObjectStore } from './repository/bucket.ts';
 import { matchesHash, type RepositoryCipher } from './repository/cipher.ts';
 import { IDENTITY_FILE, identityText } from './repository/identity.ts';
-import { needsOtherSeal } from './repository/point.ts';
+import { needsOtherSeal } from './repository/recovery-point.ts';
 import { firstRetained, listPoints, pointName, pointNumberOf } from './repository/repository.ts';
 import { type VerifyResult, verifyRepository, withProgress } from './verify.ts';
 

@@ -11,8 +11,13 @@ import type { Archive } from './repository/archive.ts';
 import { checkArchive, openArchive, readRecords } from './repository/archive.ts';
 import { readCopy } from './repository/copies.ts';
 import { readIdentity } from './repository/identity.ts';
-import type { ContentSummary, Point } from './repository/point.ts';
-import { ABANDONED_MS, shortfallText, snapshotWarnings, staleClusterText } from './repository/point.ts';
+import type { ContentSummary, Point } from './repository/recovery-point.ts';
+import {
+  ABANDONED_MS,
+  shortfallText,
+  snapshotWarnings,
+  staleClusterText,
+} from './repository/recovery-point.ts';
 import type { Repository } from './repository/repository.ts';
 import {
   copyName,

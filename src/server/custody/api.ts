@@ -15,7 +15,7 @@ import type { ReporterParts } from './model/parts.ts';
 import { packReport } from './report/packed.ts';
 import { type ExplainedPath, Reporter } from './report/reporter.ts';
 import { signPage } from './report/signed.ts';
-import { withSetUp } from './suppose/api-set-up.ts';
+import { withSetUp } from './simulate/api-set-up.ts';
 
 /** Subjects per page. Equivalent subjects of a page are evaluated only once. */
 export const PAGE = 200;

@@ -2,7 +2,7 @@
  * The options and results of a restore drill (`lockholm backup drill`) and of a retrieval (`lockholm backup
  * retrieve`). Both work on a temporary restored copy of the server.
  */
-import type { FindShares } from '../../keys/seal/backup-key.ts';
+import type { FindShares } from '../../keys/seal/offline-unseal.ts';
 import type { DrillCounts } from '../backup/drill-record.ts';
 import type { BucketRow } from '../services/s3/index.ts';
 

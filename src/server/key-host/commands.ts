@@ -4,7 +4,7 @@
  */
 
 import { assertDefined } from '../../base/ids.ts';
-import { type FindShares, requireOpenSeal } from '../../keys/seal/backup-key.ts';
+import { type FindShares, requireOpenSeal } from '../../keys/seal/offline-unseal.ts';
 import { requireOpensPoint, requireSealOpens } from '../../keys/seal/restore-check.ts';
 import { ServerSeal } from '../../keys/seal/server-seal.ts';
 import type { BackupKey, SealedPoint, SealState } from '../../keys/seal/state.ts';

@@ -4,7 +4,7 @@ import type { TLSSocket } from 'node:tls';
 import { peerAddress } from '../../base/net/dual-stack.ts';
 import { addressMatcher } from '../../base/net/trusted-proxies.ts';
 import type { Log } from '../../base/wire/process-log.ts';
-import { Admissions } from '../../keys/hosts/admission.ts';
+import { Admissions } from '../../keys/hosts/enrollment.ts';
 import { KEY_HOST } from '../../keys/hosts/preshared-key.ts';
 import { PskListener } from '../../keys/hosts/psk-listener.ts';
 import { agreedVersion } from '../../keys/hosts/tls.ts';

@@ -6,7 +6,7 @@ import { messageOf } from '../../base/errors.ts';
 import { lockholmVersion } from '../../base/files/version.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 import { createLog } from '../../base/wire/process-log.ts';
-import { ensureHostKey } from '../../keys/hosts/admission.ts';
+import { ensureHostKey } from '../../keys/hosts/enrollment.ts';
 import { KEY_HOST, readPresharedKey } from '../../keys/hosts/preshared-key.ts';
 import { createSeal } from '../../keys/seal/create.ts';
 import { nextSealPath, ServerSeal } from '../../keys/seal/server-seal.ts';
@@ -15,10 +15,10 @@ import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
 import { claimFolder } from '../supervisor/claim-folder.ts';
 import { onStopRequest } from '../supervisor/machine-socket.ts';
 import { openAndLog } from '../supervisor/sealed.ts';
-import { replaceKeyHostKey } from './cut-off.ts';
 import { HostedSeal } from './hosted-seal.ts';
 import { KeyHostListener } from './listener.ts';
 import { serveOperator } from './operator.ts';
+import { replaceKeyHostKey } from './revoke-access.ts';
 import { UseRecord } from './use-record.ts';
 
 export interface ServedKeys {

@@ -6,7 +6,7 @@ import { isRefusedBySandbox, ownConfinement } from '../../base/processes/confine
 import type { Need } from '../../base/processes/confinement.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { findHsmHome, hsmHomeProbes } from '../../keys/hsm-host/home.ts';
-import { frontNeeds } from '../settings/front-needs.ts';
+import { frontNeeds } from '../settings/sandbox-paths.ts';
 import type { Settings } from '../settings/settings.ts';
 
 export const sandboxShape = structure({

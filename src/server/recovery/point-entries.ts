@@ -1,7 +1,7 @@
 /** Extracts audit log entries from the records of a backup's recovery point. */
 
 import { BackupError } from '../backup/errors.ts';
-import type { RecordHead } from '../backup/repository/point.ts';
+import type { RecordHead } from '../backup/repository/recovery-point.ts';
 import type { EncodedEvent } from '../platform/audit/contract.ts';
 import { entriesOfBlock, readLogFrames } from '../platform/audit/journal/backup-frames.ts';
 

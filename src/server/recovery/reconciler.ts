@@ -14,8 +14,8 @@
 
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import type { Archive } from '../backup/repository/archive.ts';
-import type { Point } from '../backup/repository/point.ts';
-import { behindText } from '../backup/write/own-head.ts';
+import type { Point } from '../backup/repository/recovery-point.ts';
+import { behindText } from '../backup/write/rollback-check.ts';
 import type { Gap } from '../history/gaps.ts';
 import { findLoss, type History, type Loss } from '../history/history.ts';
 import type { JournalStore } from '../platform/audit/journal/store.ts';
@@ -32,9 +32,9 @@ import {
 } from '../platform/database/postgres/gate.ts';
 import { breakHistory, lastRestore } from '../platform/database/postgres/loader.ts';
 import { emptiedTables } from './emptied-tables.ts';
-import type { Hold } from './hold.ts';
 import { findNewest, type ReconcilerParts, repositoryProblem, rollPartsFor } from './newest-point.ts';
 import { lastEventUpTo, noteGap } from './pending-gap.ts';
+import type { Hold } from './recovery-mode.ts';
 import {
   applyPoints,
   claimRepository,

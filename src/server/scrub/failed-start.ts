@@ -7,8 +7,8 @@
 import type { GoodCopies } from '../backup/copies/contract.ts';
 import { openRows } from '../platform/database/rows.ts';
 import { inBatches } from './contract.ts';
-import { Mender } from './mender.ts';
 import { ScrubRecords } from './records.ts';
+import { Mender } from './repairer.ts';
 import { RowRepairs, rowsCheck } from './rows.ts';
 import { journalTo, type ScrubStart } from './start.ts';
 

@@ -10,8 +10,8 @@ import { type Clock, DAY_MS } from '../../base/clock.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { Check, Step } from './contract.ts';
-import type { Mender } from './mender.ts';
 import type { Pass, ScrubRecords, ScrubRequest } from './records.ts';
+import type { Mender } from './repairer.ts';
 import { BACKGROUND_SHARE, HURRIED_SHARE, Throttle } from './throttle.ts';
 
 const BUDGET_MS = 30 * DAY_MS;

@@ -22,8 +22,8 @@ import {
   requireIntactStructure,
   requireNoCorruption,
 } from './corruption.ts';
-import { type Mender, sideOf } from './mender.ts';
 import type { Finding, Item, Pass, Progress, ScrubRecords, ScrubRequest } from './records.ts';
+import { type Mender, sideOf } from './repairer.ts';
 
 const MAX_LISTED = 1000;
 

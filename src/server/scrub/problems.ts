@@ -4,8 +4,8 @@ import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import type { Suspect } from './contract.ts';
 import { type CorruptionParts, describeCorruption } from './corruption.ts';
-import { sideOf } from './mender.ts';
 import type { Finding, Progress, ScrubRecords } from './records.ts';
+import { sideOf } from './repairer.ts';
 
 const COUNTED = 100;
 

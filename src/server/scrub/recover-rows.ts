@@ -35,8 +35,8 @@ import {
   requireNoCorruption,
   restoreCommand,
 } from './corruption.ts';
-import type { Mender } from './mender.ts';
 import type { Finding, ScrubRecords } from './records.ts';
+import type { Mender } from './repairer.ts';
 import type { RowRepairs } from './rows.ts';
 
 const MAX_LISTED = 1000;

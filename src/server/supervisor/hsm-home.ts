@@ -12,7 +12,7 @@ import { createLog } from '../../base/wire/process-log.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { findHsmHome, wantedHsmHome } from '../../keys/hsm-host/home.ts';
 import type { Settings } from '../settings/settings.ts';
-import { isSandboxed } from './front-sandbox.ts';
+import { isSandboxed } from './api-process-sandbox.ts';
 import { moveHsmFiles } from './hsm-files.ts';
 
 export interface HsmHome extends Disposable {

@@ -10,7 +10,7 @@ import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { lockholmVersion } from '../../base/files/version.ts';
 import { defaultBackoff } from '../../base/processes/backoff.ts';
 import { createLog } from '../../base/wire/process-log.ts';
-import { ensureHostKey } from '../../keys/hosts/admission.ts';
+import { ensureHostKey } from '../../keys/hosts/enrollment.ts';
 import { LastCommit } from '../../keys/hosts/last-commit.ts';
 import { HSM_HOST, readPresharedKey } from '../../keys/hosts/preshared-key.ts';
 import { ServerListener } from '../../keys/hosts/server-listener.ts';

@@ -10,7 +10,7 @@ import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-f
 import { lockholmVersion } from '../../base/files/version.ts';
 import { defaultBackoff } from '../../base/processes/backoff.ts';
 import { createLog } from '../../base/wire/process-log.ts';
-import { ensureHostKey } from '../../keys/hosts/admission.ts';
+import { ensureHostKey } from '../../keys/hosts/enrollment.ts';
 import { LastCommit } from '../../keys/hosts/last-commit.ts';
 import { readPresharedKey } from '../../keys/hosts/preshared-key.ts';
 import { ServerListener } from '../../keys/hosts/server-listener.ts';
@@ -19,8 +19,8 @@ import { hostIdPath, VOLUME_HOST, volumesPath } from '../../keys/volume-host/lay
 import type { Settings } from '../settings/settings.ts';
 import { volumeAddress } from '../settings/volumes.ts';
 import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
+import { frontPlan, isSandboxed, volumeHostPlan } from './api-process-sandbox.ts';
 import { claimFolder } from './claim-folder.ts';
-import { frontPlan, isSandboxed, volumeHostPlan } from './front-sandbox.ts';
 import { ensureMachineId } from './machine-id.ts';
 import { machineState, onStopRequest, serveMachineSocket } from './machine-socket.ts';
 

@@ -22,16 +22,16 @@ import { authorityPath } from '../operator/tls/authority-files.ts';
 import { loginLine } from '../operator/tls/login-line.ts';
 import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/settings.ts';
 import { backupBucket } from '../settings/backup.ts';
-import { TRUST_VARIABLES } from '../settings/front-needs.ts';
 import { withIssuerKeys } from '../settings/issuer-files.ts';
 import type { Reloaded } from '../settings/live.ts';
 import { reloadSettings } from '../settings/reload.ts';
+import { TRUST_VARIABLES } from '../settings/sandbox-paths.ts';
 import type { Settings } from '../settings/settings.ts';
 import { volumeAddress } from '../settings/volumes.ts';
 import type { Addresses } from '../startup/ipc.ts';
+import { frontPlan, isSandboxed } from './api-process-sandbox.ts';
 import { requireOwnFolder } from './claim-folder.ts';
 import { removeAbandonedScratch } from './drill-scratch.ts';
-import { frontPlan, isSandboxed } from './front-sandbox.ts';
 import { claimHsmHome } from './hsm-home.ts';
 import type { KeyBackend, OpenKeyBackend } from './key-backend.ts';
 import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
@@ -65,7 +65,7 @@ export const frontProgram = (
   plan: (current: Settings) => LaunchPlan = frontPlan,
   settingsFile = 'lockholm.yaml',
 ) => ({
-  main: programFile('server/front/main'),
+  main: programFile('server/api-process/main'),
   argv: [],
   settings: plainData(settings),
   sandbox: (current: JsonObject) =>

@@ -23,7 +23,7 @@ import { HostProcess } from '../../keys/hsm-host/host-process.ts';
 import type { SealRequest } from '../../keys/seal/state.ts';
 import { VolumeProcess } from '../../keys/volume-host/host-process.ts';
 import { type Addresses, isFromFront, type ToFront } from '../startup/ipc.ts';
-import { volumeHostPlan } from './front-sandbox.ts';
+import { volumeHostPlan } from './api-process-sandbox.ts';
 import type { RunningEngines } from './key-backend.ts';
 import type { Supervisor, SupervisorOptions } from './supervisor-options.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { digestOf } from '../../../src/cli/commands/migrate/items.ts';
-import { translatePolicy } from '../../../src/cli/commands/migrate/rights/translate.ts';
+import { translatePolicy } from '../../../src/cli/commands/migrate/permissions/translate.ts';
 
 const OWN = '111111111111';
 const OTHER = '999999999999';

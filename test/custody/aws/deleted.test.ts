@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CallName } from '../../../src/custody/aws/collect/calls.ts';
 import { Recording } from '../../../src/custody/aws/collect/recording.ts';
-import { runAwsCheck } from '../../../src/custody/aws/judge/report.ts';
+import { runAwsCheck } from '../../../src/custody/aws/evaluate/report.ts';
 import { everyKind } from './every-kind.ts';
 import { keyArn, recordingWith, refuse, reportOf, reportWith } from './support.ts';
 

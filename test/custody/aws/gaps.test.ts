@@ -5,8 +5,8 @@ import { awsSummary } from '../../../src/cli/commands/custody/aws/summary.ts';
 import { callRow } from '../../../src/custody/aws/collect/calls.ts';
 import { type AwsRequest, Recording } from '../../../src/custody/aws/collect/recording.ts';
 import { type AccountSurvey, checkRegions, surveyAccount } from '../../../src/custody/aws/collect/survey.ts';
-import { findingKinds } from '../../../src/custody/aws/judge/findings.ts';
-import { type AwsReport, buildAwsReport, runAwsCheck } from '../../../src/custody/aws/judge/report.ts';
+import { findingKinds } from '../../../src/custody/aws/evaluate/findings.ts';
+import { type AwsReport, buildAwsReport, runAwsCheck } from '../../../src/custody/aws/evaluate/report.ts';
 import { keyArn, OTHER, OWN, REGION, refuse, refuseEachCall, reportOf } from './support.ts';
 
 const FAR = 'ap-south-1';

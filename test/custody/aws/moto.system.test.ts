@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { regionalKinds } from '../../../src/custody/aws/collect/kinds.ts';
-import type { AwsReport } from '../../../src/custody/aws/judge/report.ts';
+import type { AwsReport } from '../../../src/custody/aws/evaluate/report.ts';
 import { imitateClone } from '../../support/clones.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { blockWith, lockholmFunction, runShell, sampleAfter, shellBlocks } from '../../support/documents.ts';

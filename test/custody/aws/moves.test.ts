@@ -1,8 +1,8 @@
 /** A move is recommended only if AWS would accept it, and if it gives the promised level. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compareReports } from '../../../src/custody/aws/judge/baseline.ts';
-import type { AwsReport } from '../../../src/custody/aws/judge/report.ts';
+import { compareReports } from '../../../src/custody/aws/evaluate/baseline.ts';
+import type { AwsReport } from '../../../src/custody/aws/evaluate/report.ts';
 import { everyKind } from './every-kind.ts';
 import { type Answers, keyArn, refuse, reportWith } from './support.ts';
 

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { Recording } from '../../../src/custody/aws/collect/recording.ts';
-import { type AwsReport, runAwsCheck } from '../../../src/custody/aws/judge/report.ts';
+import { type AwsReport, runAwsCheck } from '../../../src/custody/aws/evaluate/report.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';

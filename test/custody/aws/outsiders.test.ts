@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { policyOpenings } from '../../../src/custody/aws/collect/outsiders.ts';
+import { policyOpenings } from '../../../src/custody/aws/collect/external-principals.ts';
 import { Scope } from '../../../src/custody/aws/collect/scope.ts';
 import { demoRecording } from '../../../src/custody/aws/demo.ts';
 import { OTHER, OWN, REGION } from './support.ts';

@@ -1,9 +1,9 @@
 /** The page's comparison of the ways to keep a key. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { remedies } from '../../../src/custody/aws/judge/remedies.ts';
+import { remedies } from '../../../src/custody/aws/evaluate/remediations.ts';
+import { compareWays } from '../../../src/custody/aws/render/encryption-options.ts';
 import { awsPage } from '../../../src/custody/aws/render/page.ts';
-import { compareWays } from '../../../src/custody/aws/render/ways.ts';
 import { reportWith } from './support.ts';
 
 const demo = await reportWith({});

@@ -8,10 +8,10 @@ import { registerCustody } from '../../../src/cli/commands/custody/index.ts';
 import { callRow } from '../../../src/custody/aws/collect/calls.ts';
 import { type AwsRequest, Recording } from '../../../src/custody/aws/collect/recording.ts';
 import { surveyAccount } from '../../../src/custody/aws/collect/survey.ts';
-import { compareReports } from '../../../src/custody/aws/judge/baseline.ts';
-import { type AwsFinding, findingKinds } from '../../../src/custody/aws/judge/findings.ts';
-import { type AwsReport, buildAwsReport, runAwsCheck } from '../../../src/custody/aws/judge/report.ts';
-import { parseSelector } from '../../../src/custody/aws/judge/selection.ts';
+import { compareReports } from '../../../src/custody/aws/evaluate/baseline.ts';
+import { type AwsFinding, findingKinds } from '../../../src/custody/aws/evaluate/findings.ts';
+import { type AwsReport, buildAwsReport, runAwsCheck } from '../../../src/custody/aws/evaluate/report.ts';
+import { parseSelector } from '../../../src/custody/aws/evaluate/selection.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 import { type Answers, keyArn, OTHER, OWN, REGION, refuse, reportWith } from './support.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { remedies } from '../../../src/custody/aws/judge/remedies.ts';
+import { remedies } from '../../../src/custody/aws/evaluate/remediations.ts';
 import { type Answers, OTHER, OWN, REGION, refuse, reportWith } from './support.ts';
 
 const allow = { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: '*' };

@@ -5,8 +5,8 @@ import { test } from 'node:test';
 import { awsSummary } from '../../../src/cli/commands/custody/aws/summary.ts';
 import { Recording } from '../../../src/custody/aws/collect/recording.ts';
 import { answerAsDemo, demoRecording } from '../../../src/custody/aws/demo.ts';
-import { judgeArrangement } from '../../../src/custody/aws/judge/arrangements.ts';
-import { type AwsReport, runAwsCheck } from '../../../src/custody/aws/judge/report.ts';
+import { judgeArrangement } from '../../../src/custody/aws/evaluate/encryption-setups.ts';
+import { type AwsReport, runAwsCheck } from '../../../src/custody/aws/evaluate/report.ts';
 import { awsCsv } from '../../../src/custody/aws/render/csv.ts';
 import { awsPage } from '../../../src/custody/aws/render/page.ts';
 import {

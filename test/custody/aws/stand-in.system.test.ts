@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import type { AwsReport } from '../../../src/custody/aws/judge/report.ts';
+import type { AwsReport } from '../../../src/custody/aws/evaluate/report.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell, shellScript } from '../../support/documents.ts';
 import { requirePrograms } from '../../support/programs.ts';

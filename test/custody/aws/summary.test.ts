@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { awsSummary } from '../../../src/cli/commands/custody/aws/summary.ts';
-import type { AwsReport } from '../../../src/custody/aws/judge/report.ts';
+import type { AwsReport } from '../../../src/custody/aws/evaluate/report.ts';
 import { awsPage } from '../../../src/custody/aws/render/page.ts';
 import { MOVES_TITLE } from '../../../src/custody/aws/render/plan.ts';
 import { reportWith } from './support.ts';

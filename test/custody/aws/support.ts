@@ -4,14 +4,14 @@ import type { CallName } from '../../../src/custody/aws/collect/calls.ts';
 import { Recording } from '../../../src/custody/aws/collect/recording.ts';
 import { surveyAccount } from '../../../src/custody/aws/collect/survey.ts';
 import { answerAsDemo, demoRecording } from '../../../src/custody/aws/demo.ts';
-import { findingKinds } from '../../../src/custody/aws/judge/findings.ts';
+import { findingKinds } from '../../../src/custody/aws/evaluate/findings.ts';
 import {
   type AwsCheck,
   type AwsReport,
   buildAwsReport,
   runAwsCheck,
-} from '../../../src/custody/aws/judge/report.ts';
-import { outsidersText } from '../../../src/custody/aws/render/words.ts';
+} from '../../../src/custody/aws/evaluate/report.ts';
+import { outsidersText } from '../../../src/custody/aws/render/text.ts';
 
 export const OWN = '111122223333';
 export const OTHER = '444455556666';

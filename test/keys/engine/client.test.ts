@@ -5,13 +5,13 @@ import type { Socket } from 'node:net';
 import { afterEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
-import { Domain } from '../../../src/keys/engine/domain.ts';
 import {
   helloHandler,
   type Routes,
   routesOf,
   serveFront,
-} from '../../../src/keys/engine/front-connection.ts';
+} from '../../../src/keys/engine/api-process-connection.ts';
+import { Domain } from '../../../src/keys/engine/domain.ts';
 import { fastLane } from '../../../src/keys/engine/lanes/fast.ts';
 import { slowLane } from '../../../src/keys/engine/lanes/slow.ts';
 import { encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';

@@ -5,12 +5,12 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { codeCredentials, createCode, isCurrentKey, redeemCode } from '../../../src/keys/hosts/admission.ts';
+import { codeCredentials, createCode, isCurrentKey, redeemCode } from '../../../src/keys/hosts/enrollment.ts';
 import { type HostKind, HSM_HOST, KEY_HOST, serverIdentity } from '../../../src/keys/hosts/preshared-key.ts';
 import { ServerListener } from '../../../src/keys/hosts/server-listener.ts';
 import { connectToHost, peerIdentity, peerKey } from '../../../src/keys/hosts/tls.ts';
 import { VOLUME_HOST } from '../../../src/keys/volume-host/layout.ts';
-import { replaceKeyHostKey } from '../../../src/server/key-host/cut-off.ts';
+import { replaceKeyHostKey } from '../../../src/server/key-host/revoke-access.ts';
 import { startHost } from '../../server/key-host/site.ts';
 
 const HOUR_MS = 3_600_000;

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { cp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
-import { isHeld } from '../../../src/server/backup/stored-hold.ts';
+import { isHeld } from '../../../src/server/backup/stored-recovery-mode.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { credentialsIn, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';

@@ -80,7 +80,7 @@ for (const signal of ['SIGINT', 'SIGKILL'] as const)
       stdio: 'ignore',
     });
     const exited = once(child, 'exit');
-    while (child.exitCode === null && processesOf(Number(child.pid), 'server/front/main').length === 0)
+    while (child.exitCode === null && processesOf(Number(child.pid), 'server/api-process/main').length === 0)
       await delay(20);
     assert.equal(copiesIn(path(signal)).length, 1);
     child.kill(signal);

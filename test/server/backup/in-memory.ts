@@ -5,12 +5,12 @@
 
 import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
+import { singleServerBackup } from '../../../src/server/api-process/backup-deployments.ts';
 import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
 import { IDENTITY_FILE, identityText } from '../../../src/server/backup/repository/identity.ts';
 import { guardRemovals, type UnguardedAccess } from '../../../src/server/backup/repository/removals.ts';
-import type { SessionParts } from '../../../src/server/backup/write/own-head.ts';
+import type { SessionParts } from '../../../src/server/backup/write/rollback-check.ts';
 import type { BackupSource, Instant } from '../../../src/server/backup/write/source.ts';
-import { singleServerBackup } from '../../../src/server/front/backup-deployments.ts';
 import type { Row, TableName } from '../../../src/server/platform/database/contract.ts';
 import type { FrontRows, RowsChange, Stored } from '../../../src/server/platform/database/rows-contract.ts';
 import { type FileRef, type Table, untypedTable } from '../../../src/server/platform/database/table.ts';

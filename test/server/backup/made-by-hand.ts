@@ -9,7 +9,7 @@ import {
   type Point,
   pointOfOutline,
   type RecordHead,
-} from '../../../src/server/backup/repository/point.ts';
+} from '../../../src/server/backup/repository/recovery-point.ts';
 import {
   copyName,
   pointName,

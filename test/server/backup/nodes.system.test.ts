@@ -114,7 +114,7 @@ function byRole(): readonly [TestServer, TestServer] {
 
 async function kill(node: TestServer): Promise<void> {
   process.kill(node.pid, 'SIGSTOP');
-  killProcesses(node.pid, 'server/front/main');
+  killProcesses(node.pid, 'server/api-process/main');
   await node.kill();
 }
 
@@ -192,7 +192,7 @@ test('nothing is lost if the leader freezes or is killed, and the backup can be 
   };
   const [first, second] = byRole();
   // The supervisor would restart a front that is silent for long.
-  const frozen = [first.pid, ...processesOf(first.pid, 'server/front/main')];
+  const frozen = [first.pid, ...processesOf(first.pid, 'server/api-process/main')];
   const loads = Promise.allSettled([first, second].map(load));
   await addKeys(second);
   for (const pid of frozen) process.kill(pid, 'SIGSTOP');

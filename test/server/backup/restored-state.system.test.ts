@@ -43,7 +43,7 @@ const NINE_DAYS_AHEAD = `
   const { prototype } = require('node:child_process').ChildProcess;
   const { spawn } = prototype;
   prototype.spawn = function (options) {
-    if (options.args.join().includes('server/front/main')) options.envPairs.push('NODE_OPTIONS=' + process.env.NODE_OPTIONS);
+    if (options.args.join().includes('server/api-process/main')) options.envPairs.push('NODE_OPTIONS=' + process.env.NODE_OPTIONS);
     return spawn.call(this, options);
   };`;
 const IAM = 'arn:aws:iam::000000000000';

@@ -15,7 +15,7 @@ import {
 } from '../../../src/server/backup/errors.ts';
 import { backupTable, leaveOtherRepositories } from '../../../src/server/backup/record.ts';
 import { ArchiveWriter, openPoint, readRecords } from '../../../src/server/backup/repository/archive.ts';
-import type { Point, RecordHead } from '../../../src/server/backup/repository/point.ts';
+import type { Point, RecordHead } from '../../../src/server/backup/repository/recovery-point.ts';
 import {
   copyName,
   endName,
@@ -24,8 +24,8 @@ import {
   startName,
 } from '../../../src/server/backup/repository/repository.ts';
 import { writeUnnumbered } from '../../../src/server/backup/repository/unnumbered.ts';
-import { hasPoint, readOwnHead } from '../../../src/server/backup/write/own-head.ts';
 import { listSnapshots, Pruner } from '../../../src/server/backup/write/prune.ts';
+import { hasPoint, readOwnHead } from '../../../src/server/backup/write/rollback-check.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';
 import { deleteRow } from '../../support/rows.ts';

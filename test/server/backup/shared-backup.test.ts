@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, beforeEach, type TestContext, test } from 'node:test';
 import { CallProcess } from '../../../src/base/processes/call-process.ts';
 import type { Term } from '../../../src/base/scheduling/term.ts';
+import { nodeBackup, singleServerBackup } from '../../../src/server/api-process/backup-deployments.ts';
 import { LeaderBackup, type SharedBackupParts } from '../../../src/server/backup/nodes/leader-backup.ts';
 import {
   PROGRESS_ROW,
@@ -15,9 +16,8 @@ import {
 import { SharedBackup } from '../../../src/server/backup/nodes/shared-backup.ts';
 import { backupTable } from '../../../src/server/backup/record.ts';
 import { bindBackup } from '../../../src/server/backup/start.ts';
-import { storeHold } from '../../../src/server/backup/stored-hold.ts';
+import { storeHold } from '../../../src/server/backup/stored-recovery-mode.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
-import { nodeBackup, singleServerBackup } from '../../../src/server/front/backup-deployments.ts';
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
 import { nodeTable } from '../../../src/server/platform/database/nodes.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';

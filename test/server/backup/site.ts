@@ -13,7 +13,7 @@ import { openPoint } from '../../../src/server/backup/repository/archive.ts';
 import { bucketRepository, initBucketRepository } from '../../../src/server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../src/server/backup/repository/cipher.ts';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
-import type { Point } from '../../../src/server/backup/repository/point.ts';
+import type { Point } from '../../../src/server/backup/repository/recovery-point.ts';
 import { listNumbered } from '../../../src/server/backup/repository/repository.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
@@ -130,7 +130,7 @@ export async function startSite(
     /** Kills the server before it can write another point, and deletes its folder. */
     async lose() {
       process.kill(server.pid, 'SIGSTOP');
-      killProcesses(server.pid, 'server/front/main');
+      killProcesses(server.pid, 'server/api-process/main');
       await server.kill();
       await rm(server.data, { recursive: true, maxRetries: 5 });
     },

@@ -14,7 +14,7 @@ import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import type { CallSeal, SlotState } from '../../../src/keys/seal/state.ts';
 import type { HsmCluster } from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
 import type { Declared } from '../../../src/server/custody/records/declarations.ts';
-import { setUpOf } from '../../../src/server/custody/suppose/set-up.ts';
+import { setUpOf } from '../../../src/server/custody/simulate/set-up.ts';
 import { machineOf } from '../../../src/server/operator/custody/machine.ts';
 import { copiesTopic, type Delivery, ISSUED } from '../../../src/server/platform/audit/views/deliveries.ts';
 import { RULES_ROW, rulesTable } from '../../../src/server/platform/service/custodians/rules.ts';

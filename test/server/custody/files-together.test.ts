@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import type { KnownBackup } from '../../../src/server/custody/collect/sources.ts';
 import { findingsOf } from '../../../src/server/custody/report/findings.ts';
-import { findFilesTogether } from '../../../src/server/operator/custody/files-together.ts';
+import { findFilesTogether } from '../../../src/server/operator/custody/colocated-files.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';

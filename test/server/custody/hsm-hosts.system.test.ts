@@ -6,7 +6,7 @@ import type { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import { HsmHosts } from '../../../src/keys/hsm-host/hosts.ts';
 import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
 import type { KnownBackup } from '../../../src/server/custody/collect/sources.ts';
-import { giveUpHsms } from '../../../src/server/services/cloudhsm/cluster/give-up.ts';
+import { giveUpHsms } from '../../../src/server/services/cloudhsm/cluster/mark-lost.ts';
 import {
   type ClusterRecord,
   clusterTable,

@@ -1,7 +1,7 @@
 /** A cluster gets a backup each day and keeps 90, so an answer must not cost the square of their number. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { judge } from '../../../src/custody/judge.ts';
+import { judge } from '../../../src/custody/evaluate-facts.ts';
 import type { HsmCluster } from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
 import { startKms } from '../../support/kms.ts';
 import { HOST, hsmKey, inClusters, reporterOf } from './collected.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { factsOfKind } from '../../../src/custody/facts.ts';
-import { closeSeal } from '../../../src/server/custody/ask/seal-remedy.ts';
+import { closeSeal } from '../../../src/server/custody/ask/seal-remediation.ts';
 import { recordNodeHost, withNodes } from '../../../src/server/custody/collect/machines/node-hosts.ts';
 import { People } from '../../../src/server/custody/collect/parties/people.ts';
 import type { NodeHost } from '../../../src/server/custody/collect/sources.ts';

@@ -12,8 +12,8 @@ import {
 } from '@aws-sdk/client-kms';
 import { schemaProblems } from '../../../src/base/text/schema.ts';
 import { reportText } from '../../../src/cli/commands/custody/text.ts';
+import { judge } from '../../../src/custody/evaluate-facts.ts';
 import { factsSchema, parseFacts } from '../../../src/custody/facts-file.ts';
-import { judge } from '../../../src/custody/judge.ts';
 import { reportPage } from '../../../src/server/custody/html/page.ts';
 import { reportSchema } from '../../../src/server/custody/model/schema.ts';
 import { packReport, unpackReport } from '../../../src/server/custody/report/packed.ts';

@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import { parseLaw } from '../../../src/custody/laws.ts';
+import { parseLaw } from '../../../src/custody/jurisdictions.ts';
 import { isSafe } from '../../../src/custody/levels.ts';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
 import { initBucketRepository } from '../../../src/server/backup/repository/bucket.ts';

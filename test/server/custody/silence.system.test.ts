@@ -12,7 +12,7 @@ import { collectEvidence } from '../../../src/server/custody/ask/evidence.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
 import type { ClaimedMachine } from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
 import { claimedMachines } from '../../../src/server/custody/collect/machines/tenant-machines.ts';
-import { Ladder } from '../../../src/server/custody/rate/ladder.ts';
+import { Ladder } from '../../../src/server/custody/rate/level-rater.ts';
 import { jointActor, jointGroups } from '../../../src/server/custody/rate/main-parties.ts';
 import { findWithHistory } from '../../../src/server/custody/subjects/subjects.ts';
 import { copiesTopic } from '../../../src/server/platform/audit/views/deliveries.ts';

@@ -6,7 +6,7 @@ import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
 import { theftReport } from '../../../src/server/custody/theft/report.ts';
-import { theftSummary } from '../../../src/server/custody/theft/words.ts';
+import { theftSummary } from '../../../src/server/custody/theft/text.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { recordExport } from '../../../src/server/services/kms/index.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';

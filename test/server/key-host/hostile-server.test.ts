@@ -27,7 +27,7 @@ import {
   MAX_ENGINE_PAIRS,
 } from '../../../src/server/key-host/messages.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
-import { frontPlan } from '../../../src/server/supervisor/front-sandbox.ts';
+import { frontPlan } from '../../../src/server/supervisor/api-process-sandbox.ts';
 import type { KeyBackend } from '../../../src/server/supervisor/key-backend.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 import { type Host, LOOPBACK, startHost, until } from './site.ts';

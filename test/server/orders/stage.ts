@@ -108,7 +108,7 @@ export async function openStage() {
       return events.reverse();
     },
     async kill() {
-      killProcesses(server.pid, 'server/front/main');
+      killProcesses(server.pid, 'server/api-process/main');
       await server.kill();
     },
     async restart(aheadMs = 0) {

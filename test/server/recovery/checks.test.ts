@@ -14,7 +14,12 @@ import { ArchiveWriter, openPoint } from '../../../src/server/backup/repository/
 import { pointName } from '../../../src/server/backup/repository/repository.ts';
 import { readPendingRestore } from '../../../src/server/backup/restore/pending-restore.ts';
 import { syncTree } from '../../../src/server/backup/restore/target-files.ts';
-import { isHeld, keepHeldData, refuseHeld, storeHold } from '../../../src/server/backup/stored-hold.ts';
+import {
+  isHeld,
+  keepHeldData,
+  refuseHeld,
+  storeHold,
+} from '../../../src/server/backup/stored-recovery-mode.ts';
 import { listGaps, recordGap } from '../../../src/server/history/gaps.ts';
 import { placeOperatorSocket } from '../../../src/server/operator/socket.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
@@ -24,7 +29,7 @@ import { consoleKeyTable } from '../../../src/server/platform/auth/console-sessi
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { untypedTable } from '../../../src/server/platform/database/table.ts';
-import { carryOut } from '../../../src/server/recovery/choose.ts';
+import { carryOut } from '../../../src/server/recovery/apply-choice.ts';
 import { type ReconcilerParts, rollPartsFor } from '../../../src/server/recovery/newest-point.ts';
 import { noteGap, readPendingGap } from '../../../src/server/recovery/pending-gap.ts';
 import { Reconciler, type Testimony } from '../../../src/server/recovery/reconciler.ts';

@@ -15,7 +15,7 @@ import { closeGate, enterGate, readGateHead } from '../../../src/server/platform
 import { recordRestore, replaceRows } from '../../../src/server/platform/database/postgres/loader.ts';
 import { openPostgresStore } from '../../../src/server/platform/database/postgres/store.ts';
 import { encodeContent } from '../../../src/server/platform/database/row-content.ts';
-import { carryOut, openForRestore } from '../../../src/server/recovery/choose.ts';
+import { carryOut, openForRestore } from '../../../src/server/recovery/apply-choice.ts';
 import { findNewest, type ReconcilerParts } from '../../../src/server/recovery/newest-point.ts';
 import {
   FOREIGN_POINT,

@@ -11,14 +11,14 @@ import { after, test } from 'node:test';
 import { callOperator, callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { readyPath, recoveringPath, replaceData } from '../../../src/server/backup/replace-data.ts';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
-import { isHeld } from '../../../src/server/backup/stored-hold.ts';
+import { isHeld } from '../../../src/server/backup/stored-recovery-mode.ts';
 import { Client } from '../../../tools/cluster/client.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians } from '../../support/custodians.ts';
 import { createRootKey } from '../../support/nodes.ts';
 import { startProcess } from '../../support/server.ts';
 import { filesIn } from '../backup/site.ts';
-import { startHeld } from './held.ts';
+import { startHeld } from './recovery-mode.ts';
 import { Ledger } from './site.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-rolled-back-'));

@@ -84,7 +84,7 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
         const before = await sql(primary.url, tree);
         const standby = await this.laggingStandby();
         await calls();
-        const fronts = cluster.nodes.flatMap(({ pid }) => processesOf(pid, 'server/front/main'));
+        const fronts = cluster.nodes.flatMap(({ pid }) => processesOf(pid, 'server/api-process/main'));
         for (const pid of fronts) process.kill(pid, 'SIGSTOP');
         try {
           if (!isDeepStrictEqual(await sql(primary.url, tree), before)) continue;

@@ -12,7 +12,7 @@ import { test } from 'node:test';
 import { choicePath } from '../../../src/base/files/data-files.ts';
 import { registerRecover } from '../../../src/cli/commands/recover/index.ts';
 import { placeOperatorSocket } from '../../../src/server/operator/socket.ts';
-import { HELD } from '../../../src/server/recovery/hold.ts';
+import { HELD } from '../../../src/server/recovery/recovery-mode.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 
 const hold = { reason: 'It is behind.', isNode: true, forward: { repository: 'repo', point: 'ff' } };

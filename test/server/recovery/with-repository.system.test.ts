@@ -15,7 +15,7 @@ import { establishCustodians, runApproved } from '../../support/custodians.ts';
 import { processesOf } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
-import { startHeld } from './held.ts';
+import { startHeld } from './recovery-mode.ts';
 import { Ledger, startSite, untilRecovered } from './site.ts';
 
 await requirePrograms('postgres');
@@ -29,7 +29,7 @@ const otherKms = site.kmsAt(second.endpoint);
 const ledger = new Ledger();
 
 function signalFront(signal: NodeJS.Signals): void {
-  for (const pid of processesOf(first.pid, 'server/front/main')) process.kill(pid, signal);
+  for (const pid of processesOf(first.pid, 'server/api-process/main')) process.kill(pid, signal);
 }
 
 async function succeeds(...args: string[]): Promise<string> {

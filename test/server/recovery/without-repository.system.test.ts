@@ -13,7 +13,7 @@ import { establishCustodians, runApproved } from '../../support/custodians.ts';
 import { sql } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
-import { startHeld } from './held.ts';
+import { startHeld } from './recovery-mode.ts';
 import { startSite, untilRecovered } from './site.ts';
 
 await requirePrograms('postgres');

@@ -33,7 +33,7 @@ const [server] = cluster.nodes as [TestServer];
 const { endpoint } = server;
 const folders = [server.data, join(server.data, 'nodes', '2')];
 const statusOf = (data: string) => callOperator(data, 'GetStatus', {});
-const fronts = () => processesOf(server.pid, 'server/front/main');
+const fronts = () => processesOf(server.pid, 'server/api-process/main');
 
 /** Makes calls on so many new connections that each node gets some. */
 async function callOnNewConnections(): Promise<void> {

@@ -21,7 +21,7 @@ const path = (...names: readonly string[]) => join(folder, ...names);
 /** Returns nothing while the front restarts. */
 const statusOf = ({ data }: TestServer) =>
   callUnchecked<Status>(data, 'GetStatus', {}).catch(() => undefined);
-const frontOf = ({ pid }: TestServer) => processesOf(pid, 'server/front/main')[0];
+const frontOf = ({ pid }: TestServer) => processesOf(pid, 'server/api-process/main')[0];
 
 async function run({ data }: TestServer, ...words: readonly string[]): Promise<string> {
   const { stdout, stderr } = await lockholm([...words, '--data', data]);

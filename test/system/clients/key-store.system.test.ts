@@ -32,7 +32,7 @@ import { runPythonSuite } from './python-suite.ts';
 // Subjects: test/system/clients/key_store_life.py
 await requirePrograms('python-clients');
 
-const FRONT = 'server/front/main';
+const FRONT = 'server/api-process/main';
 const given = (n: number): string => `kmsuser-password-${n}`;
 
 let folder = '';

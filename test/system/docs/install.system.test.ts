@@ -23,7 +23,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { read } from '../../house/source.ts';
+import { read } from '../../architecture/source.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
 import { shellBlocks } from '../../support/documents.ts';
 import { requirePrograms } from '../../support/programs.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { read } from '../../house/source.ts';
+import { read } from '../../architecture/source.ts';
 import { anyCaller, credentialsIn, succeeded } from '../../support/any-service.ts';
 import { startServer } from '../../support/server.ts';
 

@@ -14,7 +14,7 @@ import { KMS } from '@aws-sdk/client-kms';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { newestSchema } from '../../../src/server/platform/database/sqlite/migrate.ts';
 import { until } from '../../server/backup/site.ts';
-import { startHeld } from '../../server/recovery/held.ts';
+import { startHeld } from '../../server/recovery/recovery-mode.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
-import { read } from '../../house/source.ts';
+import { read } from '../../architecture/source.ts';
 import { runShell, shellBlocks } from '../../support/documents.ts';
 import { reservePorts } from '../../support/free-address.ts';
 import { sdkSettings, startProductionServer } from '../../support/production-server.ts';

@@ -4,7 +4,7 @@ import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
 import { settingRows } from '../../../src/server/settings/table.ts';
-import { projectFiles, read } from '../../house/source.ts';
+import { projectFiles, read } from '../../architecture/source.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { python, root } from '../clients/environment.ts';

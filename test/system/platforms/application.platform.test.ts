@@ -28,7 +28,7 @@ import { parse, parseAllDocuments } from 'yaml';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../../src/server/operator/tls/local-authority.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
-import { read, root } from '../../house/source.ts';
+import { read, root } from '../../architecture/source.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { startNginx } from '../../support/nginx.ts';

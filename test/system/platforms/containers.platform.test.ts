@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { parse } from 'yaml';
-import { read, root } from '../../house/source.ts';
+import { read, root } from '../../architecture/source.ts';
 import { lockholmFunction, shellBlocks } from '../../support/documents.ts';
 import { inVenv, requireNamespaces } from '../../support/programs.ts';
 import { clientSettings, decrypt, encryptUnderNewKey } from './containers/clients.ts';

@@ -12,7 +12,7 @@ import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { STS } from '@aws-sdk/client-sts';
 import { parse, parseAllDocuments } from 'yaml';
 import { lockholmVersion } from '../../../src/base/files/version.ts';
-import { read } from '../../house/source.ts';
+import { read } from '../../architecture/source.ts';
 import { policyOf } from '../../support/any-service.ts';
 import {
   addressOf,

@@ -57,7 +57,7 @@ export class SiteServer {
   }
 
   signalFront(signal: NodeJS.Signals): void {
-    for (const pid of processesOf(this.server.pid, 'server/front/main')) process.kill(pid, signal);
+    for (const pid of processesOf(this.server.pid, 'server/api-process/main')) process.kill(pid, signal);
   }
 
   /** Returns the status of `/livez` or `/readyz`, or 0 if there is no answer. */

@@ -5,8 +5,8 @@
  */
 import { actorsOf } from '../../../src/custody/actors.ts';
 import { cellText } from '../../../src/custody/answers.ts';
+import { judge } from '../../../src/custody/evaluate-facts.ts';
 import type { Fact, Facts, FactWithoutBasis } from '../../../src/custody/facts.ts';
-import { judge } from '../../../src/custody/judge.ts';
 import { verdictsOf } from '../../../src/custody/table.ts';
 import type { SubjectReport } from '../../../src/server/custody/model/report.ts';
 

@@ -1,8 +1,8 @@
 /** Prints what the orders obtained, the comparison of the ways, and the conclusion. */
 
 import { type CompareEncryptionResponse, wayIdValues } from '../../../src/base/aws/shapes/lockholm.ts';
-import { wayNames } from '../../../src/server/custody/suppose/way-words.ts';
-import { ways } from '../../../src/server/custody/suppose/ways.ts';
+import { wayNames } from '../../../src/server/custody/simulate/encryption-option-text.ts';
+import { ways } from '../../../src/server/custody/simulate/encryption-options.ts';
 import { line, paragraph, table } from '../common/screen.ts';
 import type { Result } from './check.ts';
 

@@ -19,7 +19,7 @@ import type { Outcome } from '../../../src/cli/commands/migrate/text.ts';
 import { askMfaCode } from '../../../src/cli/terminal/mfa-prompt.ts';
 import { openProfile } from '../../../src/custody/aws/collect/profile.ts';
 import { errorName } from '../../../src/custody/aws/collect/recording.ts';
-import type { AwsReport } from '../../../src/custody/aws/judge/report.ts';
+import type { AwsReport } from '../../../src/custody/aws/evaluate/report.ts';
 import { Failure, main } from '../../bootstrap/project.mjs';
 import { requireWord } from '../../release/question.ts';
 import { stopAll } from '../../tour/common/server.ts';

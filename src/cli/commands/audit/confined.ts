@@ -3,7 +3,7 @@
  *
  * The sandboxed API process writes the database and the audit log. The weekly verification parses them
  * unattended, as the user that owns the seal. Without its own sandbox, a flaw in SQLite would let a
- * compromised API process escape. See docs/internals/distrusting-the-front.md.
+ * compromised API process escape. See docs/internals/untrusted-api-process.md.
  */
 import { once } from 'node:events';
 import { dirname } from 'node:path';
@@ -11,7 +11,7 @@ import { type Need, spawnConfined } from '../../../base/processes/confinement.ts
 import { programFile } from '../../../base/program-file.ts';
 import { prepareSocketFolder } from '../../../server/operator/socket.ts';
 import { loadSettings } from '../../../server/settings/settings.ts';
-import { frontPlan, isSandboxed, volumeHostPlan } from '../../../server/supervisor/front-sandbox.ts';
+import { frontPlan, isSandboxed, volumeHostPlan } from '../../../server/supervisor/api-process-sandbox.ts';
 import { asUsageError, findSettingsFile } from '../../installation/settings-file.ts';
 import { createPrivateFolder } from '../../installation/user-state.ts';
 import type { ServerOptions } from '../../program/program.ts';

@@ -5,7 +5,7 @@
 
 import type { Command } from 'commander';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { rulesInWords } from '../../../server/operator/custodians/words.ts';
+import { rulesInWords } from '../../../server/operator/custodians/descriptions.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { addServerOptions } from '../../program/program.ts';

@@ -14,7 +14,7 @@ import {
 } from '../../../keys/seal/state.ts';
 import type { ObjectStore } from '../../../server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../server/backup/repository/cipher.ts';
-import { openCopyOfBucket } from '../../../server/backup/repository/pulled.ts';
+import { openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { type BucketSettings, isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { readText } from '../../client/approval-files.ts';

@@ -11,7 +11,7 @@ import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { SealedPoint } from '../../../keys/seal/state.ts';
 import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
-import { isPulledRun } from '../../../server/backup/repository/pulled.ts';
+import { isPulledRun } from '../../../server/backup/repository/off-site-runs.ts';
 import type { PendingRestore } from '../../../server/backup/restore/pending-restore.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { connectToStore } from '../../../server/platform/database/postgres/connect.ts';

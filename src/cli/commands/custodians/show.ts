@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import { rulesInWords, settingsInWords } from '../../../server/operator/custodians/words.ts';
+import { rulesInWords, settingsInWords } from '../../../server/operator/custodians/descriptions.ts';
 import { needsReview } from '../../../server/platform/service/custodians/actions.ts';
 import { fetchCustodians } from '../../client/approval-request.ts';
 import { addServerOptions } from '../../program/program.ts';

@@ -6,7 +6,7 @@
 import type { Command } from 'commander';
 import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { firstConcern, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
-import { isUndeclared, setUpWords } from '../../../custody/set-up-words.ts';
+import { isUndeclared, setUpWords } from '../../../custody/set-up-text.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { withTarget } from '../../client/command-line.ts';
 import { type CustodyOptions, callCustody, isTenant } from '../../client/custody-connection.ts';

@@ -4,7 +4,7 @@
  */
 
 import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { OWN_HARDWARE } from '../../../custody/laws.ts';
+import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import type { TaskOptions } from '../../client/task.ts';
 import { type Answers, answered, lawsIn } from '../../setup/declared-answers.ts';

@@ -12,7 +12,7 @@ import { parse } from 'yaml';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { processUser } from '../../../base/processes/process-user.ts';
 import { OPERATOR } from '../../../custody/facts.ts';
-import { OWN_HARDWARE } from '../../../custody/laws.ts';
+import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { loadSettings } from '../../../server/settings/settings.ts';
 import { writtenRows } from '../../../server/settings/table.ts';

@@ -3,9 +3,9 @@
  * question, the history of its key material, and its cost.
  */
 import { printable } from '../../../base/text/printable.ts';
-import { questions } from '../../../custody/judge.ts';
+import { questions } from '../../../custody/evaluate-facts.ts';
 import type { LineageReport, SubjectReport } from '../../../server/custody/model/report.ts';
-import { exposureLines, origins, verdictWords } from '../../../server/custody/report/words.ts';
+import { exposureLines, origins, verdictWords } from '../../../server/custody/report/text.ts';
 import { textTable, wrapText } from '../../terminal/text-layout.ts';
 import { answersText } from './subject-text.ts';
 

@@ -8,8 +8,8 @@ import {
   costSentence,
   overviewOf,
 } from '../../../server/custody/report/overview.ts';
-import { shortName } from '../../../server/custody/report/words.ts';
-import { namesOf } from '../../../server/custody/words/party-names.ts';
+import { shortName } from '../../../server/custody/report/text.ts';
+import { namesOf } from '../../../server/custody/text/party-names.ts';
 import { paragraph, section, splitTable, textTable } from '../../terminal/text-layout.ts';
 
 /** Returns the findings and a table of who has access. A table that is too wide is split into several. */

@@ -1,8 +1,8 @@
 /** Formats the access paths behind an answer of `lockholm custody ask --why`. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ExplainCustodyResponse, Path } from '../../../base/aws/shapes/lockholm.ts';
-import { joinWords, partyWords } from '../../../server/custody/words/party-names.ts';
-import { stepLines } from '../../../server/custody/words/proof-steps.ts';
+import { joinWords, partyWords } from '../../../server/custody/text/party-names.ts';
+import { stepLines } from '../../../server/custody/text/proof-steps.ts';
 
 /** Returns the line that answers the question chosen with `--question`. `asked` is the question's label. */
 export const questionLine = ({ Subject, Stopped, Answer }: ExplainCustodyResponse, asked: string): string =>

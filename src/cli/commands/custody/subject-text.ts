@@ -5,7 +5,7 @@ import { parseInstruction } from '../../../base/text/next-step.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { RatedParty, SubjectReport } from '../../../server/custody/model/report.ts';
 import { askHint, shownAnswers } from '../../../server/custody/report/overview.ts';
-import { aboutWords, shortName } from '../../../server/custody/report/words.ts';
+import { aboutWords, shortName } from '../../../server/custody/report/text.ts';
 import { type Target, withTarget } from '../../client/command-line.ts';
 import { paragraph, textTable, wrapText } from '../../terminal/text-layout.ts';
 

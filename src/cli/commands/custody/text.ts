@@ -2,7 +2,7 @@
 
 import { witnessSentence } from '../../../server/custody/model/checkpoint.ts';
 import type { Report } from '../../../server/custody/model/report.ts';
-import { crosswalk } from '../../../server/custody/report/crosswalk.ts';
+import { crosswalk } from '../../../server/custody/report/common-claims.ts';
 import { legend, notices, receivers, validity } from '../../../server/custody/report/footer.ts';
 import { COST_TITLE, groupAlike } from '../../../server/custody/report/overview.ts';
 import {
@@ -14,8 +14,8 @@ import {
   supposition,
   UNDECLARED,
   undeclared,
-} from '../../../server/custody/report/words.ts';
-import { namesOf } from '../../../server/custody/words/party-names.ts';
+} from '../../../server/custody/report/text.ts';
+import { namesOf } from '../../../server/custody/text/party-names.ts';
 import type { Target } from '../../client/command-line.ts';
 import { paragraph, section, wrapText } from '../../terminal/text-layout.ts';
 import { formatMoney, historyText, questionsText } from './details-text.ts';

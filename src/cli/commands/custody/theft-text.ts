@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { printable, unpadded } from '../../../base/text/printable.ts';
 import type { TheftReport } from '../../../server/custody/model/report.ts';
-import { describeFinishedList } from '../../../server/custody/theft/words.ts';
+import { describeFinishedList } from '../../../server/custody/theft/text.ts';
 import { USE_RECOVERY_CREDENTIALS } from '../../client/api-profile.ts';
 import { type Target, withTarget } from '../../client/command-line.ts';
 import { isTenant } from '../../client/custody-connection.ts';

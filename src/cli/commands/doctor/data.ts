@@ -8,7 +8,7 @@ import { DAY_MS } from '../../../base/clock.ts';
 import { isInMemory, shareDisk } from '../../../base/files/disks.ts';
 import { openingSlots, otherSeals, type SealState } from '../../../keys/seal/state.ts';
 import { readLastDrill } from '../../../server/backup/drill-record.ts';
-import { holdersIn } from '../../../server/custody/records/pulled-copy.ts';
+import { holdersIn } from '../../../server/custody/records/off-site-backup.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { findDataBeside } from '../../installation/data-disk.ts';
 import { findHarm, readAsRestored } from '../../installation/outdated-copy.ts';

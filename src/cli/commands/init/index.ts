@@ -58,7 +58,7 @@ import {
   type Codes,
   givenCodes,
   planAdmissions,
-} from './admissions.ts';
+} from './enrollments.ts';
 import { checkIssuer } from './issuer-check.ts';
 import { lifeCycles } from './kinds.ts';
 import { addMachineOptions, type MachineOptions } from './life-cycle.ts';

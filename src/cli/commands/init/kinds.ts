@@ -11,8 +11,8 @@ import { hsmsPath } from '../../../keys/hsm-host/files.ts';
 import { readSealState } from '../../../server/key-host/commands.ts';
 import type { KindName } from '../../../server/platform/machines/names.ts';
 import { LIMIT_OF_KEY_HOST } from '../../installation/this-machine.ts';
+import { whileServing } from '../../setup/child-commands.ts';
 import { listOf } from '../../setup/declared-answers.ts';
-import { whileServing } from '../../setup/first-start.ts';
 import type { HostPlan } from '../../setup/machine-plan.ts';
 import { SEAL_COPY } from '../../setup/recovery-folder.ts';
 import {

@@ -8,7 +8,7 @@ import { dirname, join, resolve } from 'node:path';
 import { storePath } from '../../../base/files/data-files.ts';
 import { isMountPoint } from '../../../base/files/disks.ts';
 import { IDENTITY_FILE } from '../../../server/backup/repository/identity.ts';
-import { isPulledRun, openCopyOfBucket } from '../../../server/backup/repository/pulled.ts';
+import { isPulledRun, openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
 import { readPendingRestore } from '../../../server/backup/restore/pending-restore.ts';
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
@@ -18,7 +18,7 @@ import { hostsIn } from '../../../server/settings/machine-entries.ts';
 import { loadSettings, type Settings } from '../../../server/settings/settings.ts';
 import { layoutFor } from '../../installation/layout.ts';
 import { asUsageError } from '../../installation/settings-file.ts';
-import { chooseSnapshotFolder, findChosenSnapshotFolder } from '../../setup/lone-snapshots.ts';
+import { chooseSnapshotFolder, findChosenSnapshotFolder } from '../../setup/on-demand-backups.ts';
 import type { Site } from '../../setup/plan.ts';
 import { checkSite, requireFreePorts } from '../../setup/preflight.ts';
 import { requirePrivateFile, withEnvironmentProxies } from '../../setup/proxy.ts';
@@ -32,7 +32,7 @@ import {
 } from '../../setup/recovery-folder.ts';
 import { namesIn } from '../../setup/service.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { type Admission, type Codes, planAdmissions } from './admissions.ts';
+import { type Admission, type Codes, planAdmissions } from './enrollments.ts';
 
 /**
  * The configuration from the recovery folder and the flags, before anything that it names is run or

@@ -15,7 +15,7 @@ import { printable } from '../../../base/text/printable.ts';
 import { type SealedPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
 import { bucketRepository, type ObjectStore } from '../../../server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../server/backup/repository/cipher.ts';
-import { openCopyOfBucket } from '../../../server/backup/repository/pulled.ts';
+import { openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
 import type { Repository } from '../../../server/backup/repository/repository.ts';
 import { type PendingRestore, readPendingRestore } from '../../../server/backup/restore/pending-restore.ts';
 import { restoreBackup } from '../../../server/backup/restore/restore.ts';
@@ -51,7 +51,7 @@ import type { FindShares } from '../backup/bucket.ts';
 import { promotionCommands, UP_TO_DATE_ADVICE } from '../backup/promote.ts';
 import { connectToRestore } from '../backup/restore.ts';
 import { fetchKey } from '../machine/add.ts';
-import { adoptKeys, type Codes } from './admissions.ts';
+import { adoptKeys, type Codes } from './enrollments.ts';
 import { draftRestore, planRestore, type RestorePlan } from './restore-plan.ts';
 import { readProgress } from './stolen/progress.ts';
 

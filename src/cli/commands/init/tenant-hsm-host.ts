@@ -15,7 +15,7 @@ import { listenAddress } from '../../../server/settings/parsers.ts';
 import { hostAndPort } from '../../../server/startup/endpoint.ts';
 import { inspectHostFolder } from '../../../server/supervisor/serve-hsms.ts';
 import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
-import { whileRunning } from '../../setup/first-start.ts';
+import { whileRunning } from '../../setup/child-commands.ts';
 import { type HostPlan, keyFileOf } from '../../setup/machine-plan.ts';
 import { prepareRecoveryFolder, type Step, writeSettings } from '../../setup/steps.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';

@@ -17,8 +17,8 @@ import { messageOf } from '../../../base/errors.ts';
 import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
 import { actAsOwner, findOtherOwner } from '../../../base/files/folder-owner.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
-import { OWN_HARDWARE } from '../../../custody/laws.ts';
-import { isCodeSecret, isCurrentKey, redeemCode } from '../../../keys/hosts/admission.ts';
+import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
+import { isCodeSecret, isCurrentKey, redeemCode } from '../../../keys/hosts/enrollment.ts';
 import {
   type KeyFile,
   keyFileText,

@@ -3,7 +3,7 @@
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
-import { createCode } from '../../../keys/hosts/admission.ts';
+import { createCode } from '../../../keys/hosts/enrollment.ts';
 import { addressText } from '../../../keys/hsm/client/address.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';

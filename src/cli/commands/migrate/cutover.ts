@@ -6,10 +6,10 @@
 import type { Applier } from './apply.ts';
 import { comparisonOf, keyUsesOf } from './data.ts';
 import { kinds } from './kinds.ts';
+import { migratorIdOf } from './permissions/interim.ts';
 import { IDENTITIES_CUTOVER, openerOf } from './phases.ts';
 import type { Plan } from './plan.ts';
 import type { Note } from './problems.ts';
-import { migratorIdOf } from './rights/interim.ts';
 import type { Identity } from './sides.ts';
 import { closingOf } from './steps.ts';
 

@@ -9,6 +9,7 @@ import { progressLine, readableSize } from '../../terminal/progress.ts';
 import { Adopter } from './ciphertexts/adopter.ts';
 import type { CopyJob, Report, Totals } from './contract.ts';
 import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
+import { findSourceKey } from './desired-state.ts';
 import { type Item, lastPartOf, ofKind } from './items.ts';
 import { checkAfterCutover } from './objects/after-cutover.ts';
 import { compareBucket } from './objects/compare.ts';
@@ -18,7 +19,6 @@ import type { MigrateOptions } from './options.ts';
 import type { Plan } from './plan.ts';
 import { problemOf } from './problems.ts';
 import type { Sides } from './sides.ts';
-import { findSourceKey } from './wanted.ts';
 
 export const noTotals = (): Totals => ({ versions: 0, markers: 0, bytes: 0, archived: 0 });
 

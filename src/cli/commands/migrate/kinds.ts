@@ -3,8 +3,8 @@
  * the order in which they are written.
  */
 import type { Item, Kind, PolicyJson } from './items.ts';
-import { holderOf } from './rights/identities.ts';
-import { INTERIM_BOUNDARY, isInterim } from './rights/interim.ts';
+import { holderOf } from './permissions/identities.ts';
+import { INTERIM_BOUNDARY, isInterim } from './permissions/interim.ts';
 
 export interface Traits {
   /** The word under which the plan counts items of this kind. Other kinds are counted as settings. */

@@ -4,9 +4,9 @@
  */
 import type { Item } from './items.ts';
 import { hasInterimPolicy, kinds } from './kinds.ts';
+import { migratorIdOf } from './permissions/interim.ts';
 import type { Inventory } from './read/inventory.ts';
 import type { Records } from './records.ts';
-import { migratorIdOf } from './rights/interim.ts';
 import type { Identity } from './sides.ts';
 
 /** The name of the cutover record that covers users, groups, roles, policies and providers. */

@@ -6,10 +6,23 @@
 
 import { Failure } from '../../terminal/failure.ts';
 import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
+import { findWanted, renameItem, type WantedScope } from './desired-state.ts';
 import { digestOf, type Item } from './items.ts';
 import { hasInterimPolicy } from './kinds.ts';
 import type { MigrateOptions } from './options.ts';
+import { addAwsPolicies } from './permissions/aws-policies.ts';
+import { lacksRestriction } from './permissions/existing.ts';
+import { chooseIdentities, isIdentity } from './permissions/identities.ts';
+import { isMigrator } from './permissions/interim.ts';
 import { findPhases, type Phases } from './phases.ts';
+import {
+  findOwnActions,
+  noteKeyPolicies,
+  noteLeftOut,
+  noteNewAccess,
+  noteProposals,
+  noteServiceRoles,
+} from './plan-notes.ts';
 import type { Note } from './problems.ts';
 import { type ReadScope, readAccount, readsOf } from './read/account.ts';
 import { BUCKETS } from './read/buckets.ts';
@@ -18,22 +31,9 @@ import type { Inventory } from './read/inventory.ts';
 import { keysIn } from './read/keys.ts';
 import { findOrganizationStops } from './read/organization.ts';
 import { Records } from './records.ts';
-import {
-  findOwnActions,
-  noteKeyPolicies,
-  noteLeftOut,
-  noteNewAccess,
-  noteProposals,
-  noteServiceRoles,
-} from './remarks.ts';
-import { addAwsPolicies } from './rights/aws-policies.ts';
-import { lacksRestriction } from './rights/existing.ts';
-import { chooseIdentities, isIdentity } from './rights/identities.ts';
-import { isMigrator } from './rights/interim.ts';
 import type { Selection } from './selection.ts';
 import type { Sides } from './sides.ts';
 import { planSteps, type Step } from './steps.ts';
-import { findWanted, renameItem, type WantedScope } from './wanted.ts';
 
 export interface Plan {
   readonly steps: readonly Step[];

@@ -8,7 +8,7 @@ import {
   parseSelector,
   SelectionError,
   type Selector,
-} from '../../../custody/aws/judge/selection.ts';
+} from '../../../custody/aws/evaluate/selection.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { Tags } from './items.ts';
 

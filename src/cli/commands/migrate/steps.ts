@@ -7,19 +7,19 @@
  */
 
 import { type Decision, newDecision } from './decisions.ts';
+import type { Wanted } from './desired-state.ts';
 import { ABSENT, digestOf, type Item, ownerOf } from './items.ts';
 import { hasInitialValue, hasInterimPolicy, kinds, policiesOf } from './kinds.ts';
+import { type BothSides, isRevocation } from './permissions/existing.ts';
+import { isIdentity } from './permissions/identities.ts';
+import { interimBucketPolicy, interimKeyPolicy, isInterim, isMigrator } from './permissions/interim.ts';
 import type { Phases } from './phases.ts';
 import type { Note } from './problems.ts';
 import type { Inventory } from './read/inventory.ts';
 import { isPendingDeletion } from './read/keys.ts';
 import { reconcileInUse, reconcileMirrored, type Verdict } from './reconcile.ts';
 import type { Records } from './records.ts';
-import { type BothSides, isRevocation } from './rights/existing.ts';
-import { isIdentity } from './rights/identities.ts';
-import { interimBucketPolicy, interimKeyPolicy, isInterim, isMigrator } from './rights/interim.ts';
 import type { Identity } from './sides.ts';
-import type { Wanted } from './wanted.ts';
 
 const ADMINISTRATOR = 'arn:aws:iam::aws:policy/AdministratorAccess';
 

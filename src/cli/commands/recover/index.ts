@@ -11,7 +11,7 @@ import { Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { addBucketOptions, addSealOptions, type BackupSettings } from '../backup/bucket.ts';
-import { findHoldStep } from './holds.ts';
+import { findHoldStep } from './recovery-mode.ts';
 import type { Step } from './step.ts';
 import { addDecisionOptions, findSteps } from './steps.ts';
 

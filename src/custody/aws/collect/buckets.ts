@@ -2,7 +2,7 @@
  * Finds the encryption setting and the external access of each S3 bucket, for the custody report on AWS. One
  * call lists the buckets of all Regions, and each bucket is then examined in its own Region.
  */
-import { byType, defineKind, type FoundResource, keyOr, type Named } from './kind.ts';
+
 import {
   type Opening,
   policyOpenings,
@@ -10,7 +10,8 @@ import {
   toAccounts,
   toEverybody,
   toParty,
-} from './outsiders.ts';
+} from './external-principals.ts';
+import { byType, defineKind, type FoundResource, keyOr, type Named } from './kind.ts';
 import type { Scope } from './scope.ts';
 
 const s3 = (...actions: readonly string[]) => actions.map((action) => `s3:${action}`);

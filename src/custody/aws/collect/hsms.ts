@@ -3,8 +3,8 @@
  * report uses them to find shared backups, and keys that may have been exported from CloudHSM.
  */
 import type { CallResult } from './calls.ts';
+import { policyOpenings } from './external-principals.ts';
 import type { Access } from './keys.ts';
-import { policyOpenings } from './outsiders.ts';
 import type { Scope } from './scope.ts';
 
 export interface HsmBackup {

@@ -4,7 +4,7 @@
  */
 import type { CallResult } from './calls.ts';
 import { meansDeleted } from './deletions.ts';
-import { type Opening, policyOpenings, toAccounts } from './outsiders.ts';
+import { type Opening, policyOpenings, toAccounts } from './external-principals.ts';
 import { PROBE } from './recording.ts';
 import type { Scope } from './scope.ts';
 

@@ -3,9 +3,10 @@
  * `KindRow` describes how to list the resources of a kind, read their key setting, and find their external
  * access ("openings"). `defineKind` turns it into a function. kinds.ts has most of the rows.
  */
+
+import type { Opening } from './external-principals.ts';
 import type { Access } from './keys.ts';
 import type { KindName } from './lifetimes.ts';
-import type { Opening } from './outsiders.ts';
 import type { Scope } from './scope.ts';
 
 /**
@@ -22,7 +23,9 @@ export interface KindFacts {
   readonly noOperators?: 'stated' | 'on Nitro';
 }
 
-/** The inputs that determine whether AWS has a resource's data key in memory: see ../judge/held-keys.ts. */
+/**
+ * The inputs that determine whether AWS has a resource's data key in memory: see ../evaluate/held-keys.ts.
+ */
 export interface Usage {
   readonly isInUse: boolean;
   /** Resources under one KMS key share their data key if they have a link in common, such as an id. */

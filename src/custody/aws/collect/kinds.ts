@@ -8,8 +8,8 @@
  * kind.ts runs the rows. A setting that a row does not recognise is reported as not known.
  */
 import { ebsKinds } from './ebs.ts';
+import { type Opening, policyOpenings } from './external-principals.ts';
 import { arnOf, byType, defineKind, type ExamineKind, keyIf, keyOr, type Named } from './kind.ts';
-import { type Opening, policyOpenings } from './outsiders.ts';
 import { rdsKinds } from './rds.ts';
 import type { Scope } from './scope.ts';
 

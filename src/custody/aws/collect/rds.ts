@@ -2,6 +2,8 @@
  * Describes how the custody report on AWS lists RDS and Aurora databases and snapshots, reads their keys, and
  * finds who they are shared with. kind.ts runs these definitions.
  */
+
+import { bySharing, type Opening } from './external-principals.ts';
 import {
   arnOf,
   byType,
@@ -13,7 +15,6 @@ import {
   type Named,
 } from './kind.ts';
 import { isUnderKeyOfAws } from './named-keys.ts';
-import { bySharing, type Opening } from './outsiders.ts';
 import type { Scope } from './scope.ts';
 
 interface RdsStorage {

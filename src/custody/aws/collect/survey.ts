@@ -6,13 +6,13 @@
 import { unescape as decodePercents } from 'node:querystring';
 import { examineBuckets } from './buckets.ts';
 import { findDeleted } from './deletions.ts';
+import { policyOpenings } from './external-principals.ts';
 import { EVERYTHING, type Gap } from './gaps.ts';
 import { examineBackups, type HsmBackup, lookUpEvents, type TrailEvent } from './hsms.ts';
 import { type Access, type AwsKey, deletedKey, examineKeys, namesOfKey } from './keys.ts';
 import type { FoundResource } from './kind.ts';
 import { listClusterIssuers, regionalKinds } from './kinds.ts';
 import { examineNamedKeys, keysNamedBy } from './named-keys.ts';
-import { policyOpenings } from './outsiders.ts';
 import type { AwsAccount, Recording } from './recording.ts';
 import { Scope } from './scope.ts';
 import { type RegionTags, readTags } from './tags.ts';

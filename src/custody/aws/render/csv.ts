@@ -5,9 +5,9 @@
 
 import { printable } from '../../../base/text/printable.ts';
 import { levelWords } from '../../levels.ts';
-import type { JudgedKey, JudgedResource } from '../judge/inventory.ts';
-import type { AwsReport } from '../judge/report.ts';
-import { notAwsNotes, outsidersText, selectionNotes } from './words.ts';
+import type { JudgedKey, JudgedResource } from '../evaluate/inventory.ts';
+import type { AwsReport } from '../evaluate/report.ts';
+import { notAwsNotes, outsidersText, selectionNotes } from './text.ts';
 
 const columns = [
   'kind',

@@ -3,14 +3,15 @@
  * no scripts, and loads no other resources.
  */
 
-import { type Html, html } from '../../escape.ts';
+import { type Html, html } from '../../html.ts';
 import { type Level, levelStyles, levels, levelWords } from '../../levels.ts';
-import type { TwoLevels } from '../judge/arrangements.ts';
-import { type AwsFinding, type FindingKind, findingKinds, findingRows } from '../judge/findings.ts';
-import type { Move } from '../judge/moves.ts';
-import { type AwsRemedy, priceNote } from '../judge/remedies.ts';
-import type { AwsReport } from '../judge/report.ts';
-import { type DatedFact, lawNote } from '../judge/sources.ts';
+import type { TwoLevels } from '../evaluate/encryption-setups.ts';
+import { type AwsFinding, type FindingKind, findingKinds, findingRows } from '../evaluate/findings.ts';
+import type { Move } from '../evaluate/moves.ts';
+import { type AwsRemedy, priceNote } from '../evaluate/remediations.ts';
+import type { AwsReport } from '../evaluate/report.ts';
+import { type DatedFact, lawNote } from '../evaluate/sources.ts';
+import { compareWays } from './encryption-options.ts';
 import {
   changesTitle,
   changeText,
@@ -21,7 +22,6 @@ import {
   unmovedTexts,
 } from './plan.ts';
 import { awsStyle } from './style.ts';
-import { compareWays } from './ways.ts';
 import {
   answerReason,
   answerWords,
@@ -37,7 +37,7 @@ import {
   selectionNotes,
   some,
   topFindings,
-} from './words.ts';
+} from './text.ts';
 
 /** The maximum lengths of the page's lists. The CSV and JSON reports have the full lists. */
 const MOST_FINDINGS = 10;

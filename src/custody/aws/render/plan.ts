@@ -4,11 +4,11 @@
  */
 
 import { levelWords, worstLevel } from '../../levels.ts';
-import type { Change, Comparison } from '../judge/baseline.ts';
-import type { Move, MovePlan } from '../judge/moves.ts';
-import { dollars, MIGRATE_COMMAND } from '../judge/remedies.ts';
-import type { AwsReport } from '../judge/report.ts';
-import { count } from './words.ts';
+import type { Change, Comparison } from '../evaluate/baseline.ts';
+import type { Move, MovePlan } from '../evaluate/moves.ts';
+import { dollars, MIGRATE_COMMAND } from '../evaluate/remediations.ts';
+import type { AwsReport } from '../evaluate/report.ts';
+import { count } from './text.ts';
 
 export const MOVES_TITLE = 'Recommended steps for data that stays on AWS';
 

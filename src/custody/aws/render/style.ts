@@ -2,7 +2,7 @@
  * The style sheet of the custody report on AWS, for phones, desktops and A4 paper. Colour is never the only
  * cue.
  */
-import { Html } from '../../escape.ts';
+import { Html } from '../../html.ts';
 
 export const awsStyle = new Html(`
 :root { --ink: #0f141a; --soft: #4d5560; --line: #d9dde3; }

@@ -162,7 +162,7 @@ export const kinds = {
    * creation.
    */
   attribute: { number: 9, value: struct({ value: bytes }) },
-  /** Keyed by `<hash of key material>/<scope>/<name>` (keys/earlier-rules.ts). No longer written. */
+  /** Keyed by `<hash of key material>/<scope>/<name>` (keys/legacy-rules.ts). No longer written. */
   restriction: { number: 10, value: struct({}) },
   /** One object with id `quorum`, once a quorum was set. It has had at least this size since `since`. */
   quorum: { number: 11, value: struct({ size: quorumSize, since: u64 }) },

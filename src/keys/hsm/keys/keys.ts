@@ -22,7 +22,7 @@ import {
 } from '../protocol/values.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import type { Session } from '../users/sessions.ts';
-import { convertedTemplate } from './earlier-rules.ts';
+import { convertedTemplate } from './legacy-rules.ts';
 
 const HANDLE_SIZE = 8;
 const LINEAGE_SIZE = 16;

@@ -23,8 +23,8 @@ import { keyOrigins, keyUsages } from '../protocol/values.ts';
 import { showKey, showRecipient } from '../quorum/actions.ts';
 import type { Approval, Attempt } from '../quorum/quorum.ts';
 import type { Session } from '../users/sessions.ts';
-import { isEarlierHead, mayBeEarlierTemporaryKey } from './earlier-rules.ts';
 import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
+import { isEarlierHead, mayBeEarlierTemporaryKey } from './legacy-rules.ts';
 
 type HowExported = Pick<ExportStatement, 'mechanism' | 'wrappingHandle' | 'wrappingKey' | 'wrapped'>;
 

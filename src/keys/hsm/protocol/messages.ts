@@ -249,7 +249,7 @@ export const messages = {
   listExports: define(39, 'crypto-user', 'active', struct(handle), struct({ receipts: list(bytes) })),
   /**
    * Returns an index into `keyProtections`. `hasLostRule` is true if a restriction from an earlier version
-   * may no longer protect the key (keys/earlier-rules.ts).
+   * may no longer protect the key (keys/legacy-rules.ts).
    */
   describeProtection: define(
     40,

@@ -8,7 +8,7 @@ import { Gmac } from '../../../base/crypto/gcm.ts';
 import type { FileRef } from '../../platform/database/table.ts';
 import { ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
-import { offsetOf } from '../repository/point.ts';
+import { offsetOf } from '../repository/recovery-point.ts';
 import { copyName, listNumbered, type Repository } from '../repository/repository.ts';
 import { salvageRecords } from '../repository/salvage.ts';
 

@@ -14,7 +14,7 @@ import {
 import { damagedFile, ignoreDamage } from '../errors.ts';
 import { type Archive, checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { COPY_CHUNK, findCopy, readCopy } from '../repository/copies.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import { copyName, listNumbered, type Repository } from '../repository/repository.ts';
 
 type IsAuthentic = (archive: Archive<Point>) => Promise<boolean> | boolean;

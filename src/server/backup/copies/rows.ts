@@ -4,7 +4,7 @@ import { stateOf } from '../../platform/audit/fresh-rows/state-map.ts';
 import type { Row, RowRef } from '../../platform/database/contract.ts';
 import { ignoreDamage } from '../errors.ts';
 import { checkArchive } from '../repository/archive.ts';
-import { type RecordHead, rowOfRecord } from '../repository/point.ts';
+import { type RecordHead, rowOfRecord } from '../repository/recovery-point.ts';
 import { listNumbered, pointNumberOf, type Repository } from '../repository/repository.ts';
 import { salvageRecords } from '../repository/salvage.ts';
 import type { WantedRow } from './contract.ts';

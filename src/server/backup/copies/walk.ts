@@ -12,7 +12,7 @@ import { checkArchive, openArchive, openOutline, readRecords } from '../reposito
 import { findCopy, readCopy } from '../repository/copies.ts';
 import { IDENTITY_FILE } from '../repository/identity.ts';
 import { findNewestPoint } from '../repository/newest.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import {
   copyName,
   findIdentityDamage,

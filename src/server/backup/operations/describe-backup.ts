@@ -16,7 +16,7 @@ import { ServiceError } from '../../../base/errors.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { type BackupRecord, getBackup } from '../record.ts';
-import { shortfallText } from '../repository/point.ts';
+import { shortfallText } from '../repository/recovery-point.ts';
 import type { BackupParts } from '../status.ts';
 
 export type BackupDescription = ValueOf<typeof backupShape>;

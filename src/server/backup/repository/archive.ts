@@ -11,8 +11,8 @@ import type { Row } from '../../platform/database/contract.ts';
 import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
 import { BackupError, damagedFile, ignoreDamage, missingFile } from '../errors.ts';
 import { COPY_CHUNK } from './copies.ts';
-import type { Outline, Point, RecordHead } from './point.ts';
-import { pointOfOutline } from './point.ts';
+import type { Outline, Point, RecordHead } from './recovery-point.ts';
+import { pointOfOutline } from './recovery-point.ts';
 import type { Repository, Upload } from './repository.ts';
 import { newUpload } from './repository.ts';
 

@@ -23,7 +23,7 @@ import { IDENTITY_FILE, identityText } from './identity.ts';
 import { requireRepository, type WritableRepository } from './repository.ts';
 import { isRefusedWrite } from './reserve.ts';
 
-/** A bucket, or a copy of its objects in a folder (pulled.ts). */
+/** A bucket, or a copy of its objects in a folder (off-site-runs.ts). */
 export type ObjectStore = Pick<
   BucketClient,
   'url' | 'list' | 'size' | 'get' | 'read' | 'put' | 'remove' | 'checkAccess' | 'keepsVersions'

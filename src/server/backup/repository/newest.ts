@@ -5,7 +5,7 @@
 
 import { ignoreDamage } from '../errors.ts';
 import { type Archive, openArchive, openPoint } from './archive.ts';
-import type { Point } from './point.ts';
+import type { Point } from './recovery-point.ts';
 import { firstRetained, listNumbered, pointNumberOf, type Repository } from './repository.ts';
 
 export interface NewestPoint {

@@ -16,7 +16,7 @@ import { hash } from 'node:crypto';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { BackupError, damagedFile, ignoreDamage } from '../errors.ts';
 import { type CopySource, type ReadChunk, readCopy, storedCopies, writeCopy } from './copies.ts';
-import type { Point } from './point.ts';
+import type { Point } from './recovery-point.ts';
 import type { WritableRepository } from './repository.ts';
 import {
   aliasName,

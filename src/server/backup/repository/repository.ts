@@ -8,7 +8,7 @@ import { basename } from 'node:path';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { damagedFile, missingFile } from '../errors.ts';
 import { IDENTITY_FILE, identityText, noRepository } from './identity.ts';
-import type { Point } from './point.ts';
+import type { Point } from './recovery-point.ts';
 
 /** A store of files that never change. It MUST NOT recreate a repository that is missing. */
 export interface Repository {

@@ -10,7 +10,7 @@
 import { ignoreDamage } from '../errors.ts';
 import { LENGTHS_SIZE, MAX_SIZE } from './archive.ts';
 import { COPY_CHUNK } from './copies.ts';
-import type { RecordHead } from './point.ts';
+import type { RecordHead } from './recovery-point.ts';
 import type { Repository } from './repository.ts';
 
 type HeadOf<Kind> = Extract<RecordHead, { 0: Kind }>;

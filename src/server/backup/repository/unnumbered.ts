@@ -8,7 +8,7 @@ import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { BLOCK_MAX, decodeBlock, encodeBlock, recordSize } from '../../platform/audit/journal/format.ts';
 import { BackupError } from '../errors.ts';
 import type { ArchiveWriter } from './archive.ts';
-import type { RecordHead } from './point.ts';
+import type { RecordHead } from './recovery-point.ts';
 
 export async function writeUnnumbered(
   archive: ArchiveWriter,

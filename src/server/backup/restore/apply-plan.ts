@@ -9,7 +9,7 @@ import { journalPath, laterCallsPath } from '../../../base/files/data-files.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { BackupError, damagedFile } from '../errors.ts';
 import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
-import { type CopiedRow, type Point, rowOfRecord } from '../repository/point.ts';
+import { type CopiedRow, type Point, rowOfRecord } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { unnumberedIn } from '../repository/unnumbered.ts';
 import { toLaterCall } from './later-calls.ts';

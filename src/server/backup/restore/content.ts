@@ -12,7 +12,7 @@ import { generationOf } from '../../services/s3/index.ts';
 import { matchesGmac } from '../copies/content.ts';
 import { damagedFile, ignoreDamage } from '../errors.ts';
 import { checkArchive, readRecords } from '../repository/archive.ts';
-import { offsetOf } from '../repository/point.ts';
+import { offsetOf } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { copyName, listNumbered, pointNumberOf } from '../repository/repository.ts';
 import { salvageRecords } from '../repository/salvage.ts';

@@ -10,8 +10,8 @@ import type { Archive, ArchiveProof } from '../repository/archive.ts';
 import { checkArchive, isOutline, openArchive, openPoint, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
 import { readIdentity } from '../repository/identity.ts';
-import type { ContentSummary, Point } from '../repository/point.ts';
-import { ABANDONED_MS, isComplete, needsOtherSeal } from '../repository/point.ts';
+import type { ContentSummary, Point } from '../repository/recovery-point.ts';
+import { ABANDONED_MS, isComplete, needsOtherSeal } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
   copyName,

@@ -12,7 +12,7 @@ import type { FileRef } from '../../platform/database/table.ts';
 import { matchesGmac } from '../copies/content.ts';
 import { ignoreDamage } from '../errors.ts';
 import { LENGTHS_SIZE, MAX_SIZE, openArchive, readRecords } from '../repository/archive.ts';
-import type { RecordHead } from '../repository/point.ts';
+import type { RecordHead } from '../repository/recovery-point.ts';
 import { type Repository, rangesName } from '../repository/repository.ts';
 import type { TargetFiles } from './target-files.ts';
 

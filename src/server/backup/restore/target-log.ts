@@ -23,7 +23,7 @@ import { lockholmEvent } from '../../platform/audit/lockholm-event.ts';
 import { framesOfFile, framesOfPoints } from '../copies/log.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import { copyName, type Repository } from '../repository/repository.ts';
 import { RESTORED_FRAMES, RESTORED_LOG, type RestoredLog } from './restored-log.ts';
 import type { TargetFiles } from './target-files.ts';

@@ -13,7 +13,7 @@ import type { Table } from '../../platform/database/table.ts';
 import { findRows, type RowRecord, rowKey } from '../copies/rows.ts';
 import { ignoreDamage } from '../errors.ts';
 import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
-import type { CopiedRow, Point } from '../repository/point.ts';
+import type { CopiedRow, Point } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 
 const isSame = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;

@@ -14,7 +14,7 @@ import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import { hasVolumeHost, listDisks } from '../../services/ec2/index.ts';
 import { generationOf } from '../../services/s3/index.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import type { WantedContent } from './content.ts';
 import { isOfSingleServer, type PendingRestore, readPendingRestore } from './pending-restore.ts';
 

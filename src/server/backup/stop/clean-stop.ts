@@ -15,7 +15,7 @@ import type { HostClient } from '../../../keys/hsm-host/client.ts';
 import type { Attachments } from '../../services/ec2/index.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import type { BackupDeployment } from '../deployment.ts';
-import { staleClusterText } from '../repository/point.ts';
+import { staleClusterText } from '../repository/recovery-point.ts';
 import type { BackupWriter } from '../write/backup.ts';
 import { unlessAborted } from '../write/drain.ts';
 import type { HandOver } from './hand-over.ts';

@@ -12,7 +12,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { listDisks } from '../../services/ec2/index.ts';
 import type { HandOverRecord } from '../nodes/records.ts';
-import { staleClusterText } from '../repository/point.ts';
+import { staleClusterText } from '../repository/recovery-point.ts';
 import type { BackupWriter } from '../write/backup.ts';
 import type { DrainingParts } from './clean-stop.ts';
 

@@ -18,10 +18,10 @@ import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { type Disk, listDisks } from '../../services/ec2/index.ts';
 import { BackupError } from '../errors.ts';
-import type { Shortfall } from '../repository/point.ts';
+import type { Shortfall } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
-import { withSkipped } from '../write/shortfall.ts';
+import { withSkipped } from '../write/skipped-content.ts';
 import type { BackupSource } from '../write/source.ts';
 import {
   blockCopy,

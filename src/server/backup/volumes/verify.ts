@@ -7,7 +7,7 @@ import { decodeRow } from '../../platform/database/row-content.ts';
 import { collectDamage, damagedFile, ignoreDamage } from '../errors.ts';
 import { openArchive, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
-import { type Point, rowOfRecord } from '../repository/point.ts';
+import { type Point, rowOfRecord } from '../repository/recovery-point.ts';
 import { pointName, type Repository } from '../repository/repository.ts';
 import { planRestore } from '../restore/plan.ts';
 import { blockCopy, type Capture, captureTable, isDifferential, Manifest, manifestCopy } from './capture.ts';

@@ -5,7 +5,7 @@
 
 import type { MendedFile } from '../copies/contract.ts';
 import type { Archive } from '../repository/archive.ts';
-import type { Point, Shortfall } from '../repository/point.ts';
+import type { Point, Shortfall } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { VolumeAge } from '../volumes/changes.ts';
 import type { SaveWait } from './deadlines.ts';

@@ -5,7 +5,7 @@ import type { FileRef } from '../../platform/database/table.ts';
 import { AlteredObject, type ContentBucket, MissingObject } from '../../services/s3/index.ts';
 import { COPY_CHUNK, checked } from '../repository/copies.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
-import type { Patiently } from './patience.ts';
+import type { Patiently } from './retries.ts';
 
 function ignoreLost(error: unknown): undefined {
   if (!(error instanceof MissingObject || error instanceof AlteredObject)) throw error;

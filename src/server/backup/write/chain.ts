@@ -12,7 +12,7 @@ import { ignoreDamage } from '../errors.ts';
 import { getBackup } from '../record.ts';
 import { type Archive, checkArchive } from '../repository/archive.ts';
 import { IDENTITY_FILE, identityText } from '../repository/identity.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import {
   findIdentityDamage,
   firstRetained,

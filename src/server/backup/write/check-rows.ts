@@ -7,7 +7,7 @@ import type { Row } from '../../platform/database/contract.ts';
 import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
 import { domainRow, encodeState, type StoredState } from '../../rotation/domain-keys/state-row.ts';
 import { hasRowMacs } from '../../rotation/row-macs.ts';
-import type { CopiedRow } from '../repository/point.ts';
+import type { CopiedRow } from '../repository/recovery-point.ts';
 
 /** Larger MACs are not sent to the engine. They would fail the whole message, which other rows share. */
 const MAX_MAC_BYTES = 64;

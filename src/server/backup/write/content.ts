@@ -23,15 +23,15 @@ import { FileDamage, ignoreDamage } from '../errors.ts';
 import { ArchiveWriter, openArchive } from '../repository/archive.ts';
 import { COPY_CHUNK, ignoreLost } from '../repository/copies.ts';
 import { pathWithin, readUpTo } from '../repository/folder-reader.ts';
-import type { ContentSummary, CopiedRow } from '../repository/point.ts';
-import { isHole, offsetOf } from '../repository/point.ts';
+import type { ContentSummary, CopiedRow } from '../repository/recovery-point.ts';
+import { isHole, offsetOf } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, rangesName } from '../repository/repository.ts';
 import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import { blockPath, type Capture, captureTable, Manifest, manifestPath } from '../volumes/capture.ts';
 import { IntactRows } from '../volumes/intact-rows.ts';
 import { BucketContent } from './bucket-content.ts';
-import { type Patiently, patienceOf } from './patience.ts';
+import { type Patiently, patienceOf } from './retries.ts';
 import type { BackupSource } from './source.ts';
 
 /** This many references are sorted together, so that neighbouring ranges share a read. */

@@ -3,8 +3,8 @@
 import type { Log } from '../../../base/log.ts';
 import type { Term } from '../../../base/scheduling/term.ts';
 import type { BackupError } from '../errors.ts';
-import type { Point } from '../repository/point.ts';
-import type { SessionParts } from './own-head.ts';
+import type { Point } from '../repository/recovery-point.ts';
+import type { SessionParts } from './rollback-check.ts';
 
 export interface ContinuousParts extends SessionParts {
   readonly log: Log;

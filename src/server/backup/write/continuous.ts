@@ -22,7 +22,7 @@ import type { MendedFile } from '../copies/contract.ts';
 import { BackupError, FileDamage } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { isRefusedWrite } from '../repository/reserve.ts';
 import { type Backup, type BackupState, type BackupWriter, POINT_IS_WAITING } from './backup.ts';
@@ -30,7 +30,7 @@ import type { ContinuousParts } from './continuous-parts.ts';
 import { KnownDamage } from './damage.ts';
 import { LateChanges, LONG_WAIT_MS, limitOf, type SaveWait, STALL_MS } from './deadlines.ts';
 import { drainingWriter } from './drain.ts';
-import { readNewest } from './own-head.ts';
+import { readNewest } from './rollback-check.ts';
 import type { BackupSession } from './session.ts';
 import { freeFullRepository, openSession } from './session.ts';
 

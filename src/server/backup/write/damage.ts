@@ -12,7 +12,7 @@
 import { JOURNAL_FOLDER } from '../../../base/files/data-files.ts';
 import type { MendedFile } from '../copies/contract.ts';
 import { IDENTITY_FILE } from '../repository/identity.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { pointNumberOf } from '../repository/repository.ts';
 import type { BackupSource } from './source.ts';

@@ -5,7 +5,7 @@
 
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import { type BackupSource, findTable, type Instant } from './source.ts';
 
 const IDLE_MS = 60_000;

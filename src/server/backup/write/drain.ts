@@ -6,7 +6,7 @@
 import { assertDefined } from '../../../base/ids.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { BackupError } from '../errors.ts';
-import { type Point, shortfallText } from '../repository/point.ts';
+import { type Point, shortfallText } from '../repository/recovery-point.ts';
 import type { BackupWriter } from './backup.ts';
 import type { BackupSession } from './session.ts';
 

@@ -8,7 +8,7 @@ import { unsavedKeysPath } from '../../../base/files/data-files.ts';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import type { CommitResult, Store, StoreChange } from '../../platform/database/contract.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import type { Backlog, BackupWriterParts, NewKey } from './backlog.ts';
 import type { Backup } from './backup.ts';
 import { ContinuousBackup } from './continuous.ts';

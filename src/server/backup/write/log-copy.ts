@@ -26,7 +26,7 @@ import type { LogAuthenticator } from '../../platform/database/rows-contract.ts'
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { type ArchiveWriter, openArchive, proofRow } from '../repository/archive.ts';
 import { COPY_CHUNK, type ReadChunk } from '../repository/copies.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, listNumbered } from '../repository/repository.ts';
 import type { BackupSource, Instant } from './source.ts';

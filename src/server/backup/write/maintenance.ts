@@ -11,12 +11,11 @@ import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { BackupError, FileDamage, ignoreDamage } from '../errors.ts';
 import { getBackup, updateBackup, withIncompletePoints, withoutPointsBefore } from '../record.ts';
 import { checkArchive } from '../repository/archive.ts';
-import { isComplete, type Point, shortfallText } from '../repository/point.ts';
+import { isComplete, type Point, shortfallText } from '../repository/recovery-point.ts';
 import { firstRetained, pointName, requireRepository, snapshotName } from '../repository/repository.ts';
 import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import type { VolumeChanges } from '../volumes/changes.ts';
 import { type ChainParts, checkChain, mendMarkers } from './chain.ts';
-import type { PointWriter } from './point-writer.ts';
 import type { KnownSnapshot } from './prune.ts';
 import { listSnapshots, listSnapshotsOfEarlierSeals, type Pruner, requireSoleWriter } from './prune.ts';
 import {
@@ -29,6 +28,7 @@ import {
   requireCurrentRows,
   requireIntactDatabase,
 } from './prune-errors.ts';
+import type { PointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
 import { removeSuperseded, type SupersededOptions } from './superseded.ts';
 

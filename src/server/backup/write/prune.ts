@@ -8,7 +8,7 @@ import { findAbsentIndexes } from '../copies/walk.ts';
 import { blameFile, changedPoints, FileDamage, ignoreDamage, missingFile } from '../errors.ts';
 import { type Archive, checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { findCopy, readCopy } from '../repository/copies.ts';
-import type { ContentSummary, Point } from '../repository/point.ts';
+import type { ContentSummary, Point } from '../repository/recovery-point.ts';
 import { fingerprintOf, type RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
@@ -27,10 +27,10 @@ import {
 } from '../repository/repository.ts';
 import { putMarker } from '../repository/reserve.ts';
 import { baseOfCopy } from '../volumes/capture.ts';
-import { isOfEarlierSeal, openAuthentic } from './authentic.ts';
-import type { PointWriter } from './point-writer.ts';
+import type { PointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
 import { unusedCopies } from './unused-copies.ts';
+import { isOfEarlierSeal, openAuthentic } from './verify-macs.ts';
 
 const UNUSED_AT_ONCE = 10_000;
 

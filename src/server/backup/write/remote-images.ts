@@ -1,4 +1,4 @@
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { numberedName } from '../repository/repository.ts';
 import type { BackupSource } from './source.ts';

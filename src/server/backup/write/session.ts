@@ -1,6 +1,6 @@
 /**
  * Opens backup sessions. A session is the use of a repository, from opening it until the first failure. It
- * opens only if the server is not behind the repository (own-head.ts).
+ * opens only if the server is not behind the repository (rollback-check.ts).
  *
  * An open session writes recovery points, takes a snapshot every day, and prunes what is past the retention.
  * It caches what the repository contains. After a failure the cache may be wrong, so continuous.ts opens a
@@ -8,7 +8,7 @@
  */
 
 import { leaveOtherRepositories, listBackups, updateBackup, withPoint } from '../record.ts';
-import type { Point } from '../repository/point.ts';
+import type { Point } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { Reserve } from '../repository/reserve.ts';
 import { VolumeChanges } from '../volumes/changes.ts';
@@ -23,10 +23,10 @@ import {
   type SessionState,
   type WritePoint,
 } from './maintenance.ts';
-import { readOwnHead, type SessionParts } from './own-head.ts';
-import { PointWriter } from './point-writer.ts';
 import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
 import { awaitsRetry, findLastGoodTime, whyPruningStopped } from './prune-errors.ts';
+import { PointWriter } from './recovery-point-writer.ts';
+import { readOwnHead, type SessionParts } from './rollback-check.ts';
 import type { BackupSource } from './source.ts';
 
 export interface BackupSession {

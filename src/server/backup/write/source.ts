@@ -16,7 +16,7 @@ import type { ContentBucket } from '../../services/s3/index.ts';
 import type { Finding } from '../copies/contract.ts';
 import type { BackupDeployment } from '../deployment.ts';
 import type { ArchiveWriter } from '../repository/archive.ts';
-import type { CopiedRow, Point } from '../repository/point.ts';
+import type { CopiedRow, Point } from '../repository/recovery-point.ts';
 import { writeUnnumbered } from '../repository/unnumbered.ts';
 import type { Captures } from '../volumes/captures.ts';
 import { markDamaged } from './check-rows.ts';

@@ -10,7 +10,13 @@ import { SpilledPairs, SpillFile } from '../../../base/files/spill-file.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
 import { ignoreDamage } from '../errors.ts';
 import { openArchive, readRecords } from '../repository/archive.ts';
-import { type ContentSummary, isComplete, offsetOf, type Point, rowOfRecord } from '../repository/point.ts';
+import {
+  type ContentSummary,
+  isComplete,
+  offsetOf,
+  type Point,
+  rowOfRecord,
+} from '../repository/recovery-point.ts';
 import { fingerprintOf, type RepositoryAccess } from '../repository/removals.ts';
 import {
   copyName,
@@ -22,8 +28,8 @@ import {
   thinnedName,
 } from '../repository/repository.ts';
 import { putMarker } from '../repository/reserve.ts';
-import { openAuthentic } from './authentic.ts';
 import { type BackupSource, findTable } from './source.ts';
+import { openAuthentic } from './verify-macs.ts';
 
 const placeOf = (path: string, offset: number): string => fingerprintOf(`${path} ${offset}`).toString(36);
 

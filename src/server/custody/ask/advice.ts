@@ -3,8 +3,8 @@
  * the data and leaves the data usable. An actor is the person, company or group that the question is about.
  * To "raise the level" means to move the answer towards "No".
  *
- * Each candidate change (a `Remedy` from remedies.ts) is simulated and evaluated with the custody rules, so
- * the answer that it promises is computed like any other.
+ * Each candidate change (a `Remedy` from remediations.ts) is simulated and evaluated with the custody rules,
+ * so the answer that it promises is computed like any other.
  *
  * Sometimes only moving the data keeps out the provider or a government. The step is then the first
  * encryption option that keeps them out, as in the conclusion of compare.ts. A smaller move is not
@@ -12,7 +12,7 @@
  */
 
 import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
-import type { Judged } from '../../../custody/judge.ts';
+import type { Judged } from '../../../custody/evaluate-facts.ts';
 import { compareLevels, isYes, type Level } from '../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT, XKS_CAUSE, XKS_PROVIDER } from '../../../custody/names.ts';
 import { type Cuts, isCut, type Permit } from '../collect/callers/access-path.ts';
@@ -20,10 +20,10 @@ import type { FoundSubject } from '../collect/found-subject.ts';
 import { isPresent } from '../collect/secrets/key-history.ts';
 import type { Rating } from '../model/report.ts';
 import type { FoundActors } from '../rate/find-actors.ts';
-import { Ladder, withFacts } from '../rate/ladder.ts';
+import { Ladder, withFacts } from '../rate/level-rater.ts';
 import { groupOfActor, isProviderOrGovernment, sameActorIn } from '../rate/main-parties.ts';
 import { ratingOf } from '../rate/rating.ts';
-import { joinWords } from '../words/party-names.ts';
+import { joinWords } from '../text/party-names.ts';
 import type { CollectedEvidence } from './evidence.ts';
 import {
   cutRemedy,
@@ -34,7 +34,7 @@ import {
   requireQuorum,
   type Situation,
   useKeyHost,
-} from './remedies.ts';
+} from './remediations.ts';
 
 export interface Advice {
   /** The change in the imperative, such as `revoke the grant`. */

@@ -1,7 +1,8 @@
 /**
  * Assembles the answer to one custody question, such as "can the provider read this bucket?". The answer has
  * a level ("Yes, permanently" to "No"), how the access works, who would notice it, and one next step. Its
- * input is a `Standing`: the evaluated position of the actor that the question is about (../rate/ladder.ts).
+ * input is a `Standing`: the evaluated position of the actor that the question is about
+ * (../rate/level-rater.ts).
  */
 
 import type { Step } from '../../../base/aws/shapes/lockholm.ts';
@@ -14,11 +15,11 @@ import { VOLUME_HOST } from '../../../custody/names.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
 import type { AccessPeriod } from '../collect/parties/exposures.ts';
 import type { Rating } from '../model/report.ts';
-import { pathOf, type Standing } from '../rate/ladder.ts';
+import { pathOf, type Standing } from '../rate/level-rater.ts';
 import { groupOfActor, nameOfActor } from '../rate/main-parties.ts';
 import { isThroughKeyHost, ratingOf } from '../rate/rating.ts';
-import { capitalize } from '../words/party-names.ts';
-import { pathSteps } from '../words/proof-steps.ts';
+import { capitalize } from '../text/party-names.ts';
+import { pathSteps } from '../text/proof-steps.ts';
 import type { Advice } from './advice.ts';
 import { type Notice, noticeOf, pathSentence } from './sentences.ts';
 

@@ -15,18 +15,18 @@ import {
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { isSafe, isYes, type Level } from '../../../custody/levels.ts';
 import { prices } from '../../../custody/prices.ts';
-import { isUndeclared } from '../../../custody/set-up-words.ts';
+import { isUndeclared } from '../../../custody/set-up-text.ts';
 import { Collector } from '../collect/collector.ts';
 import { HARDWARE_ASSUMPTION } from '../collect/hsms/device.ts';
 import { EXPORT_HOURS } from '../model/cost.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
-import { Ladder } from '../rate/ladder.ts';
+import { Ladder } from '../rate/level-rater.ts';
 import { mainParties, sameActorIn } from '../rate/main-parties.ts';
 import { rateParty, ratingOf } from '../rate/rating.ts';
-import { type Audience, audienceOf, describeWay } from '../suppose/way-words.ts';
-import { wayName, waySubject, ways } from '../suppose/ways.ts';
-import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host-words.ts';
+import { type Audience, audienceOf, describeWay } from '../simulate/encryption-option-text.ts';
+import { wayName, waySubject, ways } from '../simulate/encryption-options.ts';
+import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../text/key-host.ts';
 import { collectEvidence } from './evidence.ts';
 
 const SUPPOSED = [

@@ -6,18 +6,18 @@
 
 import type { Diagram, DiagramNode, NodeKind } from '../../../base/aws/shapes/lockholm.ts';
 import type { Actor } from '../../../custody/actors.ts';
+import { questions } from '../../../custody/evaluate-facts.ts';
 import { prove, type Step } from '../../../custody/explain.ts';
-import { questions } from '../../../custody/judge.ts';
 import { isYes } from '../../../custody/levels.ts';
 import { ANYBODY, credentialName } from '../../../custody/names.ts';
 import { type Atom, member } from '../../../custody/rules/clause.ts';
 import { withoutOpening } from '../../../custody/rules/verdict.ts';
 import { type AccessPath, isCut } from '../collect/callers/access-path.ts';
-import { type Ladder, pathOf, type Standing } from '../rate/ladder.ts';
+import { type Ladder, pathOf, type Standing } from '../rate/level-rater.ts';
 import { labelOfActor } from '../rate/main-parties.ts';
 import { ratingOf } from '../rate/rating.ts';
-import { capitalize, joinWords, partyWords } from '../words/party-names.ts';
-import { callStep, gainWords, reasonsOf } from '../words/proof-steps.ts';
+import { capitalize, joinWords, partyWords } from '../text/party-names.ts';
+import { callStep, gainWords, reasonsOf } from '../text/proof-steps.ts';
 import type { Change } from './advice.ts';
 
 export interface Drawing {

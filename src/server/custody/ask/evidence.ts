@@ -10,10 +10,10 @@ import type { Collected, Collector, FactsOfCopies } from '../collect/collector.t
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { findHardware } from '../collect/hsms/device.ts';
 import type { ReporterParts } from '../model/parts.ts';
-import type { Evidence } from '../rate/ladder.ts';
-import { supposeKeyHost } from '../suppose/key-host.ts';
-import { factsOnOwnServer } from '../suppose/own-server.ts';
-import { factsWhileStopped } from '../suppose/stopped-server.ts';
+import type { Evidence } from '../rate/level-rater.ts';
+import { supposeKeyHost } from '../simulate/key-host.ts';
+import { factsOnOwnServer } from '../simulate/own-server.ts';
+import { factsWhileStopped } from '../simulate/stopped-server.ts';
 import {
   awaitsImport,
   heldByTenant,
@@ -22,8 +22,8 @@ import {
   supposeHsms,
   supposeImported,
   supposeQuorum,
-} from '../suppose/what-if.ts';
-import { collectWithCopies } from './made-copies.ts';
+} from '../simulate/what-if.ts';
+import { collectWithCopies } from './data-copies.ts';
 
 export interface CollectedEvidence extends Collected, Evidence {
   /** The API access paths that belong to `factsInUse`. */

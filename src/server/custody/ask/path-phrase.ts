@@ -4,9 +4,9 @@
  * a step of the proof, so the phrase cannot describe access that the facts do not support.
  */
 
+import type { Judged } from '../../../custody/evaluate-facts.ts';
 import type { Step } from '../../../custody/explain.ts';
 import { type FactName, type FactOf, factsOfKind, TENANT } from '../../../custody/facts.ts';
-import type { Judged } from '../../../custody/judge.ts';
 import {
   BEFORE_KEY_HOST,
   credentialName,

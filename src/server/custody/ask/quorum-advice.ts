@@ -10,7 +10,7 @@ import { REPLACED_DATA } from '../../../custody/names.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { EarlierBackup, FamilyQuorum, QuorumGap } from '../collect/hsms/hsm-facts.ts';
 import type { KnownBackup } from '../collect/sources.ts';
-import { joinWords, namesOf } from '../words/party-names.ts';
+import { joinWords, namesOf } from '../text/party-names.ts';
 import { dayAfter, deletionSteps, ERASE_REPLACED, endOfCopies } from './backup-steps.ts';
 
 interface GapWords {

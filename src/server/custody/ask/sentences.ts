@@ -1,23 +1,23 @@
 /**
  * Builds the two sentences that follow the level of a custody answer: how the actor (the person, company or
  * group in question) gets to the data, and whether the owner would notice. The input is the actor's
- * `Standing`, its evaluated position (../rate/ladder.ts).
+ * `Standing`, its evaluated position (../rate/level-rater.ts).
  */
 
 import type { Actor } from '../../../custody/actors.ts';
 import { doubtOf } from '../../../custody/doubts.ts';
+import type { Judged } from '../../../custody/evaluate-facts.ts';
 import type { Step } from '../../../custody/explain.ts';
 import { OPERATOR } from '../../../custody/facts.ts';
-import type { Judged } from '../../../custody/judge.ts';
 import { isYes, levelOf } from '../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT } from '../../../custody/names.ts';
 import { ruleNumbers as rules } from '../../../custody/rules/clause.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
 import { canHaveLaw } from '../collect/parties/placeholders.ts';
-import { pathOf, type Standing } from '../rate/ladder.ts';
+import { pathOf, type Standing } from '../rate/level-rater.ts';
 import { groupOfActor, groupOfParty, memberName, nameOfActor } from '../rate/main-parties.ts';
 import { hasCiphertext, isThroughKeyHost, isUnseen, whomWords } from '../rate/rating.ts';
-import { capitalize, namesOf, partyWords, UNDECLARED_AUTHORITY } from '../words/party-names.ts';
+import { capitalize, namesOf, partyWords, UNDECLARED_AUTHORITY } from '../text/party-names.ts';
 import {
   allSteps,
   decidingStep,

@@ -5,14 +5,14 @@
  */
 
 import type { Fact } from '../../../custody/facts.ts';
+import { filesTogetherFacts } from './copies/colocated-files.ts';
 import { withUntracedImports } from './copies/copies.ts';
 import { disclosureFacts } from './copies/disclosures.ts';
 import { objectKeyFacts } from './copies/earlier-keys.ts';
-import { filesTogetherFacts } from './copies/files-together.ts';
 import { withMigrationSources } from './copies/migrated.ts';
 import { dependentFactsOfMachines } from './machines/kinds.ts';
-import { stolenPlaceFacts } from './machines/thief.ts';
-import { formerFacts } from './parties/former.ts';
+import { stolenPlaceFacts } from './machines/stolen-machine.ts';
+import { formerFacts } from './parties/former-parties.ts';
 import { sessionKeyFacts } from './secrets/secrets.ts';
 import { settingFileFacts } from './secrets/setting-files.ts';
 import { theftFacts } from './secrets/theft.ts';

@@ -9,7 +9,7 @@
 
 import type { AccountId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
-import type { Law } from '../../../custody/laws.ts';
+import type { Law } from '../../../custody/jurisdictions.ts';
 import type { ApprovedAction } from '../../../verify/approvals/actions.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import type { Delivery } from '../../platform/audit/views/deliveries.ts';

@@ -4,9 +4,9 @@
  */
 
 import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
-import { type Html, html } from '../../../custody/escape.ts';
+import { type Html, html } from '../../../custody/html.ts';
 import { rowSpanOf, wayGroups } from '../../../custody/levels.ts';
-import { setUpWords } from '../../../custody/set-up-words.ts';
+import { setUpWords } from '../../../custody/set-up-text.ts';
 import type { SubjectReport } from '../model/report.ts';
 import { findingsOf } from '../report/findings.ts';
 import {
@@ -16,8 +16,8 @@ import {
   type OverviewRow,
   overviewOf,
 } from '../report/overview.ts';
-import { shortName } from '../report/words.ts';
-import { namesOf } from '../words/party-names.ts';
+import { shortName } from '../report/text.ts';
+import { namesOf } from '../text/party-names.ts';
 import { ratingCell } from './subject.ts';
 
 /** Renders the comparison of encryption options, with equal cells merged. */

@@ -5,11 +5,11 @@
 
 import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { parseStep } from '../../../base/text/next-step.ts';
-import { type Html, html } from '../../../custody/escape.ts';
+import { type Html, html } from '../../../custody/html.ts';
 import { answerParagraphs } from '../../../custody/levels.ts';
 import { topicWords } from '../model/assumptions.ts';
 import type { Report } from '../model/report.ts';
-import { crosswalk } from '../report/crosswalk.ts';
+import { crosswalk } from '../report/common-claims.ts';
 import { findingsOf } from '../report/findings.ts';
 import { legend, notices, receivers, validity } from '../report/footer.ts';
 import { groupAlike } from '../report/overview.ts';
@@ -21,9 +21,9 @@ import {
   shortName,
   supposition,
   UNDECLARED,
-} from '../report/words.ts';
-import { theftSummary } from '../theft/words.ts';
-import { declarationWords, nameWords } from '../words/declaration-words.ts';
+} from '../report/text.ts';
+import { declarationWords, nameWords } from '../text/declarations.ts';
+import { theftSummary } from '../theft/text.ts';
 import { comparison, overview } from './overview.ts';
 import { pathPictures } from './picture.ts';
 import { style } from './style.ts';

@@ -4,13 +4,13 @@
  */
 
 import type { Step } from '../../../base/aws/shapes/lockholm.ts';
-import { type Html, html } from '../../../custody/escape.ts';
+import { type Html, html } from '../../../custody/html.ts';
 import { compareLevels } from '../../../custody/levels.ts';
 import type { SubjectReport } from '../model/report.ts';
-import { Ladder, pathOf } from '../rate/ladder.ts';
+import { Ladder, pathOf } from '../rate/level-rater.ts';
 import { mainParties, nameOfActor } from '../rate/main-parties.ts';
-import { capitalize, joinWords, partyWords } from '../words/party-names.ts';
-import { pathSteps } from '../words/proof-steps.ts';
+import { capitalize, joinWords, partyWords } from '../text/party-names.ts';
+import { pathSteps } from '../text/proof-steps.ts';
 
 /**
  * Returns one picture for each different path of the main parties, the easiest first. `what` labels the data.

@@ -2,7 +2,7 @@
  * The style sheet of the HTML custody report, for phones, desktops and A4 paper, in light and dark mode.
  * Colour is never the only cue.
  */
-import { Html } from '../../../custody/escape.ts';
+import { Html } from '../../../custody/html.ts';
 
 export const style = new Html(`
 :root { color-scheme: light dark; --ink: #1b1f24; --soft: #59636e; --paper: #fff; --line: #d1d9e0; --open: #a3231c;

@@ -3,16 +3,16 @@
  * can read it, followed by collapsed details.
  */
 
-import { type Html, html } from '../../../custody/escape.ts';
-import { questions } from '../../../custody/judge.ts';
+import { questions } from '../../../custody/evaluate-facts.ts';
+import { type Html, html } from '../../../custody/html.ts';
 import { levelOfVerdict } from '../../../custody/levels.ts';
 import type { Figure } from '../model/cost.ts';
 import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../model/report.ts';
 import { findingsOf } from '../report/findings.ts';
 import { askHint, COST_TITLE, shownAnswers } from '../report/overview.ts';
-import { aboutWords, exposureLines, origins, received, shortName, verdictWords } from '../report/words.ts';
-import { actorWords, capitalize, namesOf, partyWords } from '../words/party-names.ts';
-import { thing } from '../words/proof-steps.ts';
+import { aboutWords, exposureLines, origins, received, shortName, verdictWords } from '../report/text.ts';
+import { actorWords, capitalize, namesOf, partyWords } from '../text/party-names.ts';
+import { thing } from '../text/proof-steps.ts';
 import { pathPictures } from './picture.ts';
 
 interface SectionOptions {

@@ -10,7 +10,7 @@ import { factsOfKind, partyKinds } from '../../../custody/facts.ts';
 import { credentialName, FRONT, issuerParty, SLOT_HOLDERS } from '../../../custody/names.ts';
 import { SERVER_ROLES } from '../collect/parties/people.ts';
 import { canHaveLaw, undeclaredIssuers } from '../collect/parties/placeholders.ts';
-import { tenantKinds } from '../words/party-names.ts';
+import { tenantKinds } from '../text/party-names.ts';
 
 export interface Assumption {
   readonly about: string;

@@ -6,7 +6,7 @@
 import { TlogError } from '../../../base/tlog/error.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { hasCosigned, type LogTree, type WitnessState, witnessName } from '../../platform/audit/log-tree.ts';
-import { joinWords } from '../words/party-names.ts';
+import { joinWords } from '../text/party-names.ts';
 import type { Report, ReportCheckpoint } from './report.ts';
 
 export type ReportTree = Pick<LogTree, 'confirmed' | 'sign'>;

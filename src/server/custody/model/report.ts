@@ -9,8 +9,8 @@
 
 import type { PartyGroup, TheftItemKind } from '../../../base/aws/shapes/lockholm.ts';
 import type { CellReport } from '../../../custody/cell.ts';
+import type { Question, Subject } from '../../../custody/evaluate-facts.ts';
 import type { Fact } from '../../../custody/facts.ts';
-import type { Question, Subject } from '../../../custody/judge.ts';
 import type { Level } from '../../../custody/levels.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
 import type { SubjectKind } from '../collect/found-subject.ts';
@@ -79,7 +79,7 @@ export interface LineageReport {
   readonly objects?: number;
 }
 
-/** The encryption options that the report distinguishes. ../report/crosswalk.ts compares them. */
+/** The encryption options that the report distinguishes. ../report/common-claims.ts compares them. */
 export const arrangements = [
   'default key',
   'customer managed key',
@@ -194,7 +194,7 @@ export interface Report {
   };
   readonly host: string;
   readonly endpoint: string;
-  /** Whether the report assumes that the host is switched off: server/custody/suppose/stopped-server.ts. */
+  /** Whether the report assumes that the host is switched off: server/custody/simulate/stopped-server.ts. */
   readonly stopped: boolean;
   /** Reasons why the answers are less certain than they look. Show them before the answers. */
   readonly warnings: readonly string[];

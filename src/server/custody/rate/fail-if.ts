@@ -10,7 +10,7 @@ import { failsLimit, type Level, levels, parseLevel } from '../../../custody/lev
 import { SubjectError } from '../collect/found-subject.ts';
 import type { Rating, Report, SubjectReport } from '../model/report.ts';
 import { findActors } from './find-actors.ts';
-import { type Evidence, Ladder } from './ladder.ts';
+import { type Evidence, Ladder } from './level-rater.ts';
 import { sameActorIn } from './main-parties.ts';
 import { ratingOf } from './rating.ts';
 

@@ -8,14 +8,14 @@
 import { nearest } from '../../../base/text/did-you-mean.ts';
 import { type Actor, actorsOf, governmentUnder, UNDECLARED_LAW } from '../../../custody/actors.ts';
 import { assumed, withBasis } from '../../../custody/basis.ts';
+import type { Judged, Subject } from '../../../custody/evaluate-facts.ts';
 import { type Fact, type Facts, type FactWithoutBasis, factsOfKind, TENANT } from '../../../custody/facts.ts';
-import type { Judged, Subject } from '../../../custody/judge.ts';
-import { parseLaw, unknownLaw } from '../../../custody/laws.ts';
+import { parseLaw, unknownLaw } from '../../../custody/jurisdictions.ts';
 import { ANYBODY } from '../../../custody/names.ts';
 import { declaredLaws } from '../../../custody/rules/authority.ts';
 import { SubjectError } from '../collect/found-subject.ts';
-import { actorWords, joinWords, OPERATOR_AS_ONE, partyNames, partyWords } from '../words/party-names.ts';
-import { type Evidence, Ladder, withFacts } from './ladder.ts';
+import { actorWords, joinWords, OPERATOR_AS_ONE, partyNames, partyWords } from '../text/party-names.ts';
+import { type Evidence, Ladder, withFacts } from './level-rater.ts';
 import { jointActor, jointGroups, mainParties } from './main-parties.ts';
 
 const UNDER_EVERY_LAW =

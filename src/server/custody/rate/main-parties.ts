@@ -14,8 +14,8 @@ import {
   lawOfGovernment,
   UNDECLARED_LAW,
 } from '../../../custody/actors.ts';
+import type { Judged } from '../../../custody/evaluate-facts.ts';
 import { OPERATOR, TENANT } from '../../../custody/facts.ts';
-import type { Judged } from '../../../custody/judge.ts';
 import {
   ANYBODY,
   FORMER_AWS,
@@ -26,7 +26,7 @@ import {
 } from '../../../custody/names.ts';
 import { declaredLaws } from '../../../custody/rules/authority.ts';
 import { UNKNOWN_PARTY } from '../../../custody/rules/unknown.ts';
-import { actorWords, partyWords, UNDECLARED_AUTHORITY } from '../words/party-names.ts';
+import { actorWords, partyWords, UNDECLARED_AUTHORITY } from '../text/party-names.ts';
 
 /**
  * The groups that are one actor each, whose ID is the group's name. Governments have one actor per

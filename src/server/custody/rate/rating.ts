@@ -1,19 +1,19 @@
 /**
  * Builds the short form of a custody answer for a table cell: the level in words, such as "Yes, until
  * revoked", and a second line that says how, such as "can use the key". The input is a `Standing` from
- * ladder.ts: the evaluated access of one actor (a person, company or group).
+ * level-rater.ts: the evaluated access of one actor (a person, company or group).
  */
 
 import { type Actor, actorsOf } from '../../../custody/actors.ts';
 import type { Way } from '../../../custody/answers.ts';
 import { coversAny } from '../../../custody/evaluate/coalition.ts';
-import { questions } from '../../../custody/judge.ts';
+import { questions } from '../../../custody/evaluate-facts.ts';
 import { compareLevels, levelWords } from '../../../custody/levels.ts';
 import { isApprovable, KEY_HOST_KEY, OBJECT_BUCKET, UNENCRYPTED } from '../../../custody/names.ts';
 import { has } from '../../../custody/rules/clause.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
-import { capitalize, joinWords, namesOf, partyWords } from '../words/party-names.ts';
-import type { Ladder, Standing } from './ladder.ts';
+import { capitalize, joinWords, namesOf, partyWords } from '../text/party-names.ts';
+import type { Ladder, Standing } from './level-rater.ts';
 import { groupOfActor, labelOfActor, mainParties, memberName, roleOfActor } from './main-parties.ts';
 
 export const ratingOf = (standing: Standing): Rating => ({

@@ -16,7 +16,7 @@ import type { FoundSubject } from '../collect/found-subject.ts';
 import { bucketKeyOf } from '../collect/secrets/bucket-keys.ts';
 import type { KeyHistory } from '../collect/secrets/key-history.ts';
 import type { ReporterParts } from '../model/parts.ts';
-import { Ladder } from '../rate/ladder.ts';
+import { Ladder } from '../rate/level-rater.ts';
 import { mainParties, sameActorIn } from '../rate/main-parties.ts';
 import { rateParty, ratingOf } from '../rate/rating.ts';
 

@@ -6,8 +6,8 @@
 
 import { type Actor, actorsOf, UNDECLARED_LAW } from '../../../custody/actors.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
+import type { Subject } from '../../../custody/evaluate-facts.ts';
 import { factsOfKind } from '../../../custody/facts.ts';
-import type { Subject } from '../../../custody/judge.ts';
 import { compareLevels, levelOf } from '../../../custody/levels.ts';
 import { exposuresOfSubject } from '../../../custody/table.ts';
 import { verdictGroupOf } from '../../../custody/verdict-group.ts';
@@ -22,13 +22,13 @@ import type { KeyHistory, MaterialHistory } from '../collect/secrets/key-history
 import { declareLaw } from '../model/assumptions.ts';
 import { type Figure, hsmCosts, hsmMonth, keyCosts, keyMonth } from '../model/cost.ts';
 import type { ArrangementName, LineageReport, SubjectReport } from '../model/report.ts';
-import { type Evidence, Ladder } from '../rate/ladder.ts';
+import { type Evidence, Ladder } from '../rate/level-rater.ts';
 import { rateEverybody } from '../rate/rating.ts';
 import { diskState } from '../subjects/disk-subjects.ts';
 import { exposuresOf } from './exposure.ts';
 import { notesOf } from './notes.ts';
 import { type Group, withExposures } from './packed.ts';
-import type { Note } from './words.ts';
+import type { Note } from './text.ts';
 
 export interface BuildParts {
   readonly rows: Rows;

@@ -16,18 +16,18 @@ import type { Collected, Collector } from '../collect/collector.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { HARDWARE_ASSUMPTION, isInHardware } from '../collect/hsms/device.ts';
 import { claimsOf } from '../collect/hsms/hsm.ts';
-import { THIEF } from '../collect/machines/thief.ts';
+import { THIEF } from '../collect/machines/stolen-machine.ts';
 import type { KeyHistory } from '../collect/secrets/key-history.ts';
 import { isImportersOnly } from '../collect/secrets/materials.ts';
-import type { Standing } from '../rate/ladder.ts';
+import type { Standing } from '../rate/level-rater.ts';
 import { isThroughKeyHost } from '../rate/rating.ts';
-import { wayNamed } from '../suppose/ways.ts';
-import { newClusters } from '../suppose/what-if.ts';
-import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host-words.ts';
-import { joinWords } from '../words/party-names.ts';
+import { wayNamed } from '../simulate/encryption-options.ts';
+import { newClusters } from '../simulate/what-if.ts';
+import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../text/key-host.ts';
+import { joinWords } from '../text/party-names.ts';
 import { holderCaveats, undeclaredDeviceCaveats } from './device-notes.ts';
 import { quorumCaveats, quorumLimits } from './quorum-notes.ts';
-import { ASSUMES } from './words.ts';
+import { ASSUMES } from './text.ts';
 
 /**
  * "Until revoked" suggests that ending the access ends the harm, which is not true for a signature or a MAC.

@@ -14,7 +14,7 @@ import { machinesOf } from '../collect/machines/nodes.ts';
 import { weakestQuorum } from '../collect/parties/custodians.ts';
 import type { People } from '../collect/parties/people.ts';
 import type { Machine, Sources } from '../collect/sources.ts';
-import { joinWords, partyWords } from '../words/party-names.ts';
+import { joinWords, partyWords } from '../text/party-names.ts';
 import { noticeDelayDays } from './caveats.ts';
 
 const LISTED = 3;

@@ -10,8 +10,8 @@ import { devicePinName, FRONT } from '../../../custody/names.ts';
 import type { Collected } from '../collect/collector.ts';
 import { isInHardware } from '../collect/hsms/device.ts';
 import { declareCommand } from '../model/assumptions.ts';
-import { joinWords } from '../words/party-names.ts';
-import { ASSUMES, assumption, type Note } from './words.ts';
+import { joinWords } from '../text/party-names.ts';
+import { ASSUMES, assumption, type Note } from './text.ts';
 
 /** Returns the devices that have the evaluated keys, and whether each is declared to be hardware. */
 const devicesOf = ({ holdings, facts }: Collected) =>

@@ -17,11 +17,11 @@ import {
   unlockName,
 } from '../../../custody/names.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
-import { isFromFilesTogether } from '../collect/copies/files-together.ts';
-import { THIEF } from '../collect/machines/thief.ts';
+import { isFromFilesTogether } from '../collect/copies/colocated-files.ts';
+import { THIEF } from '../collect/machines/stolen-machine.ts';
 import { diskStates, type SubjectReport } from '../model/report.ts';
-import { joinWords, namesOf, partyWords } from '../words/party-names.ts';
-import { shortName } from './words.ts';
+import { joinWords, namesOf, partyWords } from '../text/party-names.ts';
+import { shortName } from './text.ts';
 
 export interface Finding {
   /** The finding's seriousness. The lowest rank is the most serious. */

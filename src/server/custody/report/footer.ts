@@ -2,7 +2,7 @@
 import { assumptions, levelStyles, levels, levelWords, terms } from '../../../custody/levels.ts';
 import { witnessSentence } from '../model/checkpoint.ts';
 import type { Report } from '../model/report.ts';
-import { received } from './words.ts';
+import { received } from './text.ts';
 
 export const legend = [
   ...levels.map((level) => [levelWords(level), levelStyles[level].meaning] as const),

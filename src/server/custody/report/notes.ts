@@ -34,10 +34,10 @@ import type { KeyHistory, MaterialHistory } from '../collect/secrets/key-history
 import { isImportersOnly } from '../collect/secrets/materials.ts';
 import { soleHolderAdvice } from '../model/assumptions.ts';
 import { diskNotes } from '../subjects/disk-subjects.ts';
-import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host-words.ts';
+import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../text/key-host.ts';
 import { deviceNotes } from './device-notes.ts';
 import { quorumNotes } from './quorum-notes.ts';
-import { ASSUMES, assumption, type Note } from './words.ts';
+import { ASSUMES, assumption, type Note } from './text.ts';
 
 /** Returns the caveats that apply to a subject, as paragraphs for display. */
 export const notesOf = (found: FoundSubject, collected: Collected): readonly Note[] => [

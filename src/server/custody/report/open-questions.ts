@@ -14,11 +14,11 @@
 import { parseAccountId } from '../../../base/ids.ts';
 import { type Actor, lawOfGovernment } from '../../../custody/actors.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
+import type { Judged } from '../../../custody/evaluate-facts.ts';
 import { OPERATOR, TENANT } from '../../../custody/facts.ts';
-import type { Judged } from '../../../custody/judge.ts';
 import { compareLevels, isSafe } from '../../../custody/levels.ts';
 import { ANY_ACCOUNT, ANYBODY, accountAliases, deviceName, OWNER, SEAL } from '../../../custody/names.ts';
-import { setUpAssumption } from '../../../custody/set-up-words.ts';
+import { setUpAssumption } from '../../../custody/set-up-text.ts';
 import { type Advice, type AdviceRequest, advise } from '../ask/advice.ts';
 import { type Answer, answerOf, withoutAdvice } from '../ask/ask.ts';
 import { collectEvidence } from '../ask/evidence.ts';
@@ -27,12 +27,12 @@ import { Collector } from '../collect/collector.ts';
 import { canHaveLaw, undeclaredIssuers } from '../collect/parties/placeholders.ts';
 import { declareCommand, declareIssuer, declareLaw } from '../model/assumptions.ts';
 import type { ReporterParts } from '../model/parts.ts';
-import { Ladder, type Standing, withFacts } from '../rate/ladder.ts';
+import { Ladder, type Standing, withFacts } from '../rate/level-rater.ts';
 import { isProviderOrGovernment, sameActorIn } from '../rate/main-parties.ts';
-import { wayNamed } from '../suppose/ways.ts';
-import { partyWords } from '../words/party-names.ts';
+import { wayNamed } from '../simulate/encryption-options.ts';
+import { partyWords } from '../text/party-names.ts';
 import { declareHardware, undeclaredDevices } from './device-notes.ts';
-import { ASSUMES } from './words.ts';
+import { ASSUMES } from './text.ts';
 
 type Item = { readonly fact: string } & Readonly<Record<string, string>>;
 

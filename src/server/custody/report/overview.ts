@@ -8,7 +8,7 @@ import { partyGroupValues } from '../../../base/aws/shapes/lockholm.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { compareLevels, isSafe, worstLevel } from '../../../custody/levels.ts';
 import type { RatedParty, Report, SubjectReport } from '../model/report.ts';
-import { arrangementWords } from './words.ts';
+import { arrangementWords } from './text.ts';
 
 export const COST_HEAD = 'Monthly cost on AWS';
 export const COST_TITLE = 'What AWS would charge (Lockholm charges nothing)';

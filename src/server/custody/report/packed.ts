@@ -5,7 +5,7 @@
  */
 
 import type { Exposure, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
-import { Ladder } from '../rate/ladder.ts';
+import { Ladder } from '../rate/level-rater.ts';
 import { rateEverybody } from '../rate/rating.ts';
 
 /** The part of a row that all subjects of a group share. */

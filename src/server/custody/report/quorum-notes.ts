@@ -11,10 +11,10 @@ import { decidingStep } from '../ask/path-phrase.ts';
 import { quorumAdvice, uncountedQuorumNotes } from '../ask/quorum-advice.ts';
 import type { Collected } from '../collect/collector.ts';
 import { countedQuorum } from '../collect/hsms/hsm-quorum.ts';
-import { pathOf, type Standing } from '../rate/ladder.ts';
+import { pathOf, type Standing } from '../rate/level-rater.ts';
 import { nameOfActor } from '../rate/main-parties.ts';
-import { capitalize } from '../words/party-names.ts';
-import { ASSUMES, assumption, type Note } from './words.ts';
+import { capitalize } from '../text/party-names.ts';
+import { ASSUMES, assumption, type Note } from './text.ts';
 
 const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different person, that only its designated holder has the unlock code, and that nobody kept a copy of an earlier backup. That holder must have no password or access key, and none of these people may have access to the machines or backups. The server cannot check that.`;
 

@@ -8,7 +8,7 @@
  * 1. Open a `Collector`, which reads the data that all subjects share.
  * 2. Look up the subject by its name (subjects/).
  * 3. Collect the facts about it, including those about copies of its data (ask/evidence.ts).
- * 4. Evaluate the facts, and give each actor an answer level (rate/ladder.ts).
+ * 4. Evaluate the facts, and give each actor an answer level (rate/level-rater.ts).
  *
  * A server can have thousands of keys, so the full report comes in pages. Within a page, subjects with
  * equivalent facts are evaluated only once. Facts are not cached between calls, with one exception: the next
@@ -19,8 +19,8 @@ import { setImmediate as turn } from 'node:timers/promises';
 import type { Diagram, Step, WayId, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { TooManyWays } from '../../../custody/evaluate/fixpoint.ts';
+import type { Question } from '../../../custody/evaluate-facts.ts';
 import { explain } from '../../../custody/explain.ts';
-import type { Question } from '../../../custody/judge.ts';
 import { isSafe, isYes, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
 import { type Answer, inUseNotes } from '../ask/ask.ts';
 import { diagramsOf } from '../ask/diagram.ts';
@@ -37,17 +37,17 @@ import { describeLog, witnessNotes } from '../model/checkpoint.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import type { Omitted, ReportPage, SubjectReport } from '../model/report.ts';
 import { findActors } from '../rate/find-actors.ts';
-import { Ladder } from '../rate/ladder.ts';
+import { Ladder } from '../rate/level-rater.ts';
 import { rateEverybody, ratingOf } from '../rate/rating.ts';
+import { audienceOf } from '../simulate/encryption-option-text.ts';
+import { wayNamed, waySubject } from '../simulate/encryption-options.ts';
+import { supposedNotes, supposedSentences, supposeSubject } from '../simulate/what-if.ts';
 import { diskNotes } from '../subjects/disk-subjects.ts';
 import { transferredKeySubjects } from '../subjects/hsm-subjects.ts';
 import { pageOfSubjects } from '../subjects/pages.ts';
 import { findWithHistory } from '../subjects/subjects.ts';
-import { audienceOf } from '../suppose/way-words.ts';
-import { wayNamed, waySubject } from '../suppose/ways.ts';
-import { supposedNotes, supposedSentences, supposeSubject } from '../suppose/what-if.ts';
+import { pathSteps } from '../text/proof-steps.ts';
 import { theftReport, withTheftAdvice } from '../theft/report.ts';
-import { pathSteps } from '../words/proof-steps.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { inCallOrder, mapInBatches } from './batches.ts';
 import { type BuildParts, subjectReport } from './build.ts';
@@ -57,7 +57,7 @@ import { unsavedSecretsNotes } from './notes.ts';
 import { adviseOrAsk } from './open-questions.ts';
 import type { Group } from './packed.ts';
 import { withQuorumReason } from './quorum-notes.ts';
-import { shortName } from './words.ts';
+import { shortName } from './text.ts';
 
 export interface FullAnswer extends Answer {
   readonly subject: string;

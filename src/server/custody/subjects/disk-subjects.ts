@@ -13,7 +13,7 @@ import type { Collected } from '../collect/collector.ts';
 import { protectionOf } from '../collect/copies/disks.ts';
 import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
 import { diskStates } from '../model/report.ts';
-import { namesOf } from '../words/party-names.ts';
+import { namesOf } from '../text/party-names.ts';
 
 /**
  * Looks up a disk by any name that `findDisk` accepts. Returns undefined if the name is not that of a disk.

@@ -6,7 +6,7 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { clusterTable } from '../../services/cloudhsm/index.ts';
 import { aliasTable } from '../../services/kms/index.ts';
 import { bucketTable } from '../../services/s3/index.ts';
-import { joinWords } from '../words/party-names.ts';
+import { joinWords } from '../text/party-names.ts';
 
 const SHOWN = 5;
 

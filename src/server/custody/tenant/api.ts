@@ -16,13 +16,13 @@ import { delayedNoticeCaveats } from '../report/caveats.ts';
 import { findingsOf } from '../report/findings.ts';
 import { assumptionNotes } from '../report/overview.ts';
 import { Reporter } from '../report/reporter.ts';
-import { aboutWords, assumedWords, exposureLines, shortName } from '../report/words.ts';
+import { aboutWords, assumedWords, exposureLines, shortName } from '../report/text.ts';
+import { wayNames } from '../simulate/encryption-option-text.ts';
+import { wayNamed } from '../simulate/encryption-options.ts';
 import { listKeyDependents } from '../subjects/key-dependents.ts';
-import { wayNames } from '../suppose/way-words.ts';
-import { wayNamed } from '../suppose/ways.ts';
-import { theftSummary } from '../theft/words.ts';
-import { declarationWords } from '../words/declaration-words.ts';
-import { partyWords } from '../words/party-names.ts';
+import { declarationWords } from '../text/declarations.ts';
+import { partyWords } from '../text/party-names.ts';
+import { theftSummary } from '../theft/text.ts';
 
 /** Returns the operations. `sources` MUST be the view of `account`: see sources.ts. */
 export function tenantApi(sources: ReporterParts, account: AccountId, show: ShowPolicy): CustodyApi {

@@ -39,7 +39,7 @@ import {
 } from '../collect/secrets/key-history.ts';
 import type { Stolen, TheftParts } from '../collect/secrets/stolen.ts';
 import { transferredKeys } from '../subjects/hsm-subjects.ts';
-import { MOVE_CREDENTIALS } from '../words/seal-steps.ts';
+import { MOVE_CREDENTIALS } from '../text/seal-steps.ts';
 import { securingSteps } from './securing.ts';
 
 export interface Scope extends TheftParts {

@@ -15,7 +15,7 @@ import type { FoundSubject } from '../collect/found-subject.ts';
 import { stolenPresharedKeys } from '../collect/machines/kinds.ts';
 import type { TheftParts } from '../collect/secrets/stolen.ts';
 import type { TheftReport } from '../model/report.ts';
-import type { Standing } from '../rate/ladder.ts';
+import type { Standing } from '../rate/level-rater.ts';
 import { findRemaining } from './remaining.ts';
 import { findOwnerToContact } from './securing.ts';
 

@@ -15,8 +15,8 @@ import { type BackupFacts, type BackupRecord, listBackups, type RemoteImages } f
 import { RESTORE_ROW, restoreTable } from '../../backup/restore/suspension.ts';
 import type { KnownBackup, Machine } from '../../custody/collect/sources.ts';
 import { declarationsIn } from '../../custody/records/declarations.ts';
-import { findPulledCopy } from '../../custody/records/pulled-copy.ts';
-import { moveOffMachine, ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../custody/words/seal-steps.ts';
+import { findPulledCopy } from '../../custody/records/off-site-backup.ts';
+import { moveOffMachine, ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../custody/text/seal-steps.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll, scanAllPastDamage } from '../../platform/database/scan-all.ts';

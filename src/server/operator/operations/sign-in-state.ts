@@ -3,7 +3,7 @@ import { providerName } from '../../../base/aws/issuers.ts';
 import { ADMINISTRATOR_POLICY } from '../../../base/aws/sign-in-trust.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { parsePolicy } from '../../../policy/document.ts';
-import { admitsPeople } from '../../../policy/open-sign-in.ts';
+import { admitsPeople } from '../../../policy/sso-trust.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { AccessSettings } from '../parts.ts';

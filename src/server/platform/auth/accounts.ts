@@ -6,7 +6,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import { randomBelow } from '../../../base/crypto/random.ts';
 import { type AccountId, assertDefined, FIRST_ACCOUNT, parseAccountId } from '../../../base/ids.ts';
-import type { Law } from '../../../custody/laws.ts';
+import type { Law } from '../../../custody/jurisdictions.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import { toAccountOfId } from '../database/charges.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';

@@ -1,6 +1,6 @@
 /**
  * How reads handle damaged rows. A damaged row counts as unknown, never as absent:
- * docs/internals/decisions/damage-stays-small.md.
+ * docs/internals/decisions/damage-containment.md.
  *
  * `get` and `scan` reject if they read a damaged row, so code that does not handle damage fails closed. Code
  * that can continue opts in with `scanPastDamage`, which returns a `DamagedRow` in the row's place. That has

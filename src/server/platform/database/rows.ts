@@ -21,8 +21,8 @@ import {
 } from './contract.ts';
 import { type DamagedRow, DamageReports, isDamaged } from './damage.ts';
 import { FeedListeners } from './feed-listeners.ts';
+import { type CacheLimits, RowTable } from './row-cache.ts';
 import { damagedRow, decodeRow, encodeContent, macText, notAuthentic, sizedRow } from './row-content.ts';
-import { type CacheLimits, RowTable } from './row-table.ts';
 import type {
   FrontRows,
   ReadRow,

@@ -24,6 +24,7 @@ import type { ServiceCall } from '../../platform/service/operation.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { type Named, scheduleFor, sourceImageOf } from './cleanup.ts';
 import { findDetachMark } from './detach-marks.ts';
+import { writerOf } from './disk-usage.ts';
 import { findHost, isGivenUp } from './host-record.ts';
 import { identityOf, presharedKeyOf, validKeys } from './key-holders.ts';
 import { openKey, retireGrants } from './keys.ts';
@@ -37,7 +38,6 @@ import {
   type VolumeRecord,
   volumeTable,
 } from './tables.ts';
-import { writerOf } from './writers.ts';
 
 export const SALT_SIZE = 32;
 /**

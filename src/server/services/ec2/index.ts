@@ -9,6 +9,7 @@ import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { Attachments } from './attachments.ts';
 import { holdingsOf, release } from './cleanup.ts';
+import { startExchange } from './disk-usage.ts';
 import type { Ec2 } from './ec2.ts';
 import { effects } from './effects.ts';
 import { unsupported } from './errors.ts';
@@ -27,7 +28,6 @@ import {
   snapshotTable,
   volumeTable,
 } from './tables.ts';
-import { startExchange } from './writers.ts';
 
 async function start(platform: Platform): Promise<Ec2> {
   const attachments = new Attachments(platform);
@@ -85,6 +85,7 @@ export type { Attachments } from './attachments.ts';
 export { release, scheduleFor, Undo } from './cleanup.ts';
 export { claimToken } from './client-token.ts';
 export { getVolumeConnection, revokeVolumeConnection } from './connection.ts';
+export { writerOf } from './disk-usage.ts';
 export { type Disk, findDisk, listDisks, settleRestoredDisks } from './disks.ts';
 export type { Ec2 } from './ec2.ts';
 export {
@@ -113,6 +114,5 @@ export {
   type SnapshotRecord,
   snapshotTable,
 } from './tables.ts';
-export { writerOf } from './writers.ts';
 
 export { ec2Problems };

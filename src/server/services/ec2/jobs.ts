@@ -10,12 +10,12 @@ import { joinChanges } from '../../platform/database/table.ts';
 import { handlersOf } from '../../platform/service/jobs.ts';
 import { isProxyOutage } from '../kms/index.ts';
 import { holdingsOf, type Named, release, scheduleFor, sourceImageOf, type VolumeJobs } from './cleanup.ts';
+import { writerOf } from './disk-usage.ts';
 import { settleRestoredDisk } from './disks.ts';
 import type { Ec2 } from './ec2.ts';
 import { openKey, retireGrants } from './keys.ts';
 import { arnOf, resourceOf, rowId } from './resources.ts';
 import { type ImageRecord, requestTable } from './tables.ts';
-import { writerOf } from './writers.ts';
 
 /** A copy records its progress this often, and lets other jobs run. */
 const SLICE_MS = 10_000;

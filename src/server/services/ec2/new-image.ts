@@ -8,13 +8,13 @@ import type { RowsChange, Stored } from '../../platform/database/rows-contract.t
 import { joinChanges } from '../../platform/database/table.ts';
 import type { ServiceCall } from '../../platform/service/operation.ts';
 import { scheduleFor, sourceImageOf, type Undo } from './cleanup.ts';
+import { writerOf } from './disk-usage.ts';
 import type { Ec2 } from './ec2.ts';
 import { incorrectState } from './errors.ts';
 import { inheritKey, newImageKey } from './keys.ts';
 import { descentFrom, recordRead } from './provenance.ts';
 import { resourceOf, rowId } from './resources.ts';
 import { GIB, type ImageRecord, type SnapshotRecord, snapshotTable } from './tables.ts';
-import { writerOf } from './writers.ts';
 
 /** The most volumes, and the most snapshots, of an account in a Region. */
 const MAX_IMAGES = 10_000;

@@ -8,7 +8,7 @@
 import { providerName } from '../../../base/aws/issuers.ts';
 import type { AccountId } from '../../../base/ids.ts';
 import type { Condition, Statement } from '../../../policy/document.ts';
-import { admitsEverybody, adviceOnOpenSignIn } from '../../../policy/open-sign-in.ts';
+import { admitsEverybody, adviceOnOpenSignIn } from '../../../policy/sso-trust.ts';
 import { malformedPolicy } from '../../platform/auth/directory/errors.ts';
 import type { Iam } from './iam.ts';
 

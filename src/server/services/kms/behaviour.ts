@@ -1,6 +1,6 @@
 /**
- * Turns the declaration of a KMS operation (its "row", see row.ts) into the `resolve` and `run` functions
- * that the request pipeline calls.
+ * Turns the declaration of a KMS operation (its "row", see operation-declaration.ts) into the `resolve` and
+ * `run` functions that the request pipeline calls.
  *
  * `resolve` finds the key and lists the permissions that the caller needs. After authorisation, `run` checks
  * the key's usage and state, and calls the operation's own function. If the key is cached, none of these
@@ -11,7 +11,7 @@ import type { Json } from '../../../base/text/json.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { arnOf } from './key.ts';
 import type { Kms, KmsCall } from './kms.ts';
-import type { AccountRow, CustomRow, KeyRow, KmsRow } from './row.ts';
+import type { AccountRow, CustomRow, KeyRow, KmsRow } from './operation-declaration.ts';
 import { conditionValues, type KeyTarget } from './rules/condition-values.ts';
 import { type FoundKey, findKey, keyTarget, requireFound } from './rules/find-key.ts';
 import { grantCheckFor } from './rules/grant-matching.ts';

@@ -1,6 +1,6 @@
 /**
  * The helpers with which the files in operations/ define KMS operations. Each helper takes the operation's
- * declaration (its "row", see row.ts) and returns a definition for the request pipeline.
+ * declaration (its "row", see operation-declaration.ts) and returns a definition for the request pipeline.
  */
 
 import type * as model from '../../../base/aws/shapes/kms.ts';
@@ -10,7 +10,7 @@ import type { Fields } from '../../platform/api/services.ts';
 import type { OperationRow } from '../../platform/service/operation.ts';
 import { kmsBehaviour } from './behaviour.ts';
 import type { Kms } from './kms.ts';
-import type { AccountRow, CustomRow, KeyRow, KmsRow, StoreRow } from './row.ts';
+import type { AccountRow, CustomRow, KeyRow, KmsRow, StoreRow } from './operation-declaration.ts';
 import type { KeyRule } from './rules/key-rule.ts';
 
 type Name = NameIn<typeof model>;

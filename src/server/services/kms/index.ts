@@ -139,6 +139,7 @@ export { KeyStores } from './key-stores.ts';
 export type { StoredKey } from './keys.ts';
 export { parseKeyName } from './keys.ts';
 export type { Kms } from './kms.ts';
+export { type GivenCiphertext, isDestroyedMaterial, materialIdOf, OrderKeys } from './legal-order-keys.ts';
 export {
   allImports,
   type Holder,
@@ -152,10 +153,9 @@ export {
 export { materialTable, usableMaterialId } from './materials.ts';
 export { adopt, findAdopted, findOwnKey, hashCiphertext } from './migration/adopted.ts';
 export { keyIdTable, readKeyExposures } from './migration/key-ids.ts';
+export type { KmsRow } from './operation-declaration.ts';
 export { findNamedKey } from './operator/find-key.ts';
-export { type GivenCiphertext, isDestroyedMaterial, materialIdOf, OrderKeys } from './order-keys.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';
-export type { KmsRow } from './row.ts';
 export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';
 export { grantableOperations } from './rules/grants.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';

@@ -27,7 +27,7 @@ import {
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
 import { migrationRecordTable } from '../s3/index.ts';
-import { getAccountLaw, putAccountLaw } from './account-law.ts';
+import { getAccountLaw, putAccountLaw } from './account-jurisdiction.ts';
 import { getAccountUsage } from './account-usage.ts';
 import { countEvents, listEvents } from './events.ts';
 import { adoptCiphertext, listAdoptedCiphertexts } from './migration/ciphertexts.ts';
@@ -45,7 +45,7 @@ import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 
 export { ownSignIn } from './people/own-sign-in.ts';
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
-export { findOutsideRights } from './theft/outside-rights.ts';
+export { findOutsideRights } from './theft/external-permissions.ts';
 export { canRotateAway } from './theft/stolen-keys.ts';
 
 /**

@@ -17,7 +17,7 @@ import { ObjectFiles } from './content/files.ts';
 import { folderStore } from './content/folder-store.ts';
 import { Packs } from './content/packs.ts';
 import type { ContentStore } from './content/store.ts';
-import { BucketUpkeep } from './model/storage/bucket-upkeep.ts';
+import { BucketUpkeep } from './model/storage/bucket-maintenance.ts';
 import { claimBucket, claimFolder } from './model/storage/claim-content.ts';
 import { foreignContent, hasContent, missingFirstFiles } from './model/storage/folder-checks.ts';
 import type { StorageReclaimer } from './model/storage/storage-reclaimer.ts';

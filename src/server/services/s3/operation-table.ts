@@ -2,7 +2,6 @@
 
 import type { S3Operation } from './operation.ts';
 import { abortMultipartUpload } from './operations/abort-multipart-upload.ts';
-import { unchangedSettings } from './operations/bucket-settings.ts';
 import { completeMultipartUpload } from './operations/complete-multipart-upload.ts';
 import { copyObject } from './operations/copy-object.ts';
 import { costSettings } from './operations/cost-settings.ts';
@@ -68,6 +67,7 @@ import { putPublicAccessBlock } from './operations/put-public-access-block.ts';
 import { refusedSettings } from './operations/refused-settings.ts';
 import { rekeyObjects } from './operations/rekey-objects.ts';
 import { tagResource } from './operations/tag-resource.ts';
+import { unchangedSettings } from './operations/unimplemented-settings.ts';
 import { untagResource } from './operations/untag-resource.ts';
 import { updateObjectEncryption } from './operations/update-object-encryption.ts';
 import { uploadPart } from './operations/upload-part.ts';

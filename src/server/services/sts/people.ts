@@ -9,7 +9,7 @@ import { personViaOf } from '../../../base/aws/person-via.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import type { ServiceError } from '../../../base/errors.ts';
 import { parsePolicy } from '../../../policy/document.ts';
-import { admitsEverybody, adviceOnOpenSignIn } from '../../../policy/open-sign-in.ts';
+import { admitsEverybody, adviceOnOpenSignIn } from '../../../policy/sso-trust.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { findPersonRow, type PersonRow, personId, personTable } from '../../platform/auth/people.ts';
 import { unrecognized } from '../../platform/auth/signature-errors.ts';

@@ -5,6 +5,7 @@ import { describe, it, mock, type TestContext } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { JournalError } from '../../../../src/server/platform/audit/contract.ts';
 import { batchMac, writerKeys } from '../../../../src/server/platform/audit/journal/batch-mac.ts';
+import { Links } from '../../../../src/server/platform/audit/journal/fork-detector.ts';
 import { decodeBatch, encodeBatch, type Head } from '../../../../src/server/platform/audit/journal/format.ts';
 import {
   buildBlock,
@@ -12,7 +13,6 @@ import {
   extendLog,
   readHead,
 } from '../../../../src/server/platform/audit/journal/head.ts';
-import { Links } from '../../../../src/server/platform/audit/journal/links.ts';
 import { openLocalStore } from '../../../../src/server/platform/audit/journal/local/store.ts';
 import { siftBatches } from '../../../../src/server/platform/audit/journal/numbering.ts';
 import { PostgresJournalStore } from '../../../../src/server/platform/audit/journal/postgres-store.ts';

@@ -1,4 +1,4 @@
-/** The limits of the journal's short cuts: docs/internals/decisions/cost-of-a-call.md. */
+/** The limits of the journal's short cuts: docs/internals/decisions/request-performance.md. */
 import assert from 'node:assert/strict';
 import { mkdtempDisposable, open, readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

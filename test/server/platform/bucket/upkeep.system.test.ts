@@ -21,7 +21,7 @@ import {
 import {
   BucketUpkeep,
   type UpkeepParts,
-} from '../../../../src/server/services/s3/model/storage/bucket-upkeep.ts';
+} from '../../../../src/server/services/s3/model/storage/bucket-maintenance.ts';
 import { startKms } from '../../../support/kms.ts';
 
 const HOUR_MS = 3_600_000;

@@ -1,4 +1,4 @@
-/** Work that reads the rows of all accounts: docs/internals/decisions/damage-stays-small.md. */
+/** Work that reads the rows of all accounts: docs/internals/decisions/damage-containment.md. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';

@@ -1,4 +1,4 @@
-/** Damage stays small, and gives its author no right: docs/internals/decisions/damage-stays-small.md. */
+/** Damage stays small, and gives its author no right: docs/internals/decisions/damage-containment.md. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -48,7 +48,7 @@ for (let i = 10; i < 40; i++) assert.ok(await put(`${i}`));
 async function crash(meanwhile: () => void, env = {}): Promise<void> {
   // An API process that outlived its supervisor would close the database.
   process.kill(server.pid, 'SIGSTOP');
-  killProcesses(server.pid, 'server/front/main');
+  killProcesses(server.pid, 'server/api-process/main');
   await server.kill();
   meanwhile();
   server = await startServer({ ...options, data, env });

@@ -14,7 +14,7 @@ import { Ledger } from '../../../../src/server/platform/api/ledger.ts';
 import { RowSpace } from '../../../../src/server/platform/database/row-space.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import { defineTable, untypedTable } from '../../../../src/server/platform/database/table.ts';
-import { exchangeUsage, writerOf } from '../../../../src/server/services/ec2/writers.ts';
+import { exchangeUsage, writerOf } from '../../../../src/server/services/ec2/disk-usage.ts';
 import { NbdClient, TRIM, WRITE_ZEROES } from '../../../support/nbd-client.ts';
 import { overwriteRow } from '../../../support/rows.ts';
 import { attachImage } from '../../../support/volume-host.ts';

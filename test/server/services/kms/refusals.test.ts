@@ -8,13 +8,13 @@ import { externalStoreTable } from '../../../../src/server/services/kms/external
 import { granteeTable } from '../../../../src/server/services/kms/grants.ts';
 import { keyTable } from '../../../../src/server/services/kms/key.ts';
 import { keyStoreRowId } from '../../../../src/server/services/kms/key-store.ts';
+import { materialIdOf, OrderKeys } from '../../../../src/server/services/kms/legal-order-keys.ts';
 import {
   destroyWhenDue,
   expireWhenDue,
   rotateWhenDue,
 } from '../../../../src/server/services/kms/maintenance.ts';
 import { findNamedKey } from '../../../../src/server/services/kms/operator/find-key.ts';
-import { materialIdOf, OrderKeys } from '../../../../src/server/services/kms/order-keys.ts';
 import { newCall, US_EAST } from '../../../support/calls.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, REGION, startKms } from '../../../support/kms.ts';
 import { needsOneServer } from '../../../support/one-server.ts';

@@ -13,7 +13,7 @@ import {
 import { ContentBucket } from '../../../../src/server/services/s3/content/bucket/content-bucket.ts';
 import { encodeMarker } from '../../../../src/server/services/s3/content/bucket/marker.ts';
 import { getClaim, Ownership } from '../../../../src/server/services/s3/content/bucket/ownership.ts';
-import { BucketUpkeep } from '../../../../src/server/services/s3/model/storage/bucket-upkeep.ts';
+import { BucketUpkeep } from '../../../../src/server/services/s3/model/storage/bucket-maintenance.ts';
 import { claimBucket } from '../../../../src/server/services/s3/model/storage/claim-content.ts';
 import { claimStorage } from '../../../../src/server/services/s3/operator/claim-storage.ts';
 import { newCall } from '../../../support/calls.ts';

@@ -6,6 +6,7 @@ import { type TestContext, test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { assertDefined } from '../../../../src/base/ids.ts';
+import { startCounting } from '../../../../src/server/api-process/recounts.ts';
 import {
   contentsOf,
   countObjects,
@@ -13,7 +14,6 @@ import {
 } from '../../../../src/server/custody/collect/copies/objects.ts';
 import { UnknownContentError } from '../../../../src/server/custody/collect/copies/tallied-rows.ts';
 import { eraseAndRecord, lastStored, listErasures } from '../../../../src/server/custody/records/erasures.ts';
-import { startCounting } from '../../../../src/server/front/counting.ts';
 import { recount } from '../../../../src/server/platform/database/recount.ts';
 import { joinChanges } from '../../../../src/server/platform/database/table.ts';
 import { kmsService } from '../../../../src/server/services/kms/index.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { accessKeyTable } from '../../../../src/server/platform/auth/access-keys.ts';
-import { findLastingKeys } from '../../../../src/server/services/lockholm/people/lasting-keys.ts';
+import { findLastingKeys } from '../../../../src/server/services/lockholm/people/long-term-keys.ts';
 import { describeOtherKeys } from '../../../../src/server/services/lockholm/people/remaining-access.ts';
 import { ACCOUNT } from '../../../support/kms.ts';
 import { overwriteRow } from '../../../support/rows.ts';

@@ -11,7 +11,7 @@ import { accessKeyTable, callerOf } from '../../../../src/server/platform/auth/a
 import { Directory } from '../../../../src/server/platform/auth/directory/directory.ts';
 import { checkKeyCreator, personId, personTable } from '../../../../src/server/platform/auth/people.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../../src/server/platform/auth/theft.ts';
-import { findLastingKeys } from '../../../../src/server/services/lockholm/people/lasting-keys.ts';
+import { findLastingKeys } from '../../../../src/server/services/lockholm/people/long-term-keys.ts';
 import type { IssuerSettings } from '../../../../src/server/services/sts/issuer-keys.ts';
 import { personClaims } from '../../../../src/server/services/sts/people.ts';
 import { WebIdentityVerifier } from '../../../../src/server/services/sts/web-identity.ts';

@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { nextSealPath, ServerSeal } from '../../../../src/keys/seal/server-seal.ts';
 import { loadSettings } from '../../../../src/server/settings/settings.ts';
-import { frontPlan } from '../../../../src/server/supervisor/front-sandbox.ts';
+import { frontPlan } from '../../../../src/server/supervisor/api-process-sandbox.ts';
 import { claimHsmHome } from '../../../../src/server/supervisor/hsm-home.ts';
 import { LocalKeys } from '../../../../src/server/supervisor/local-keys.ts';
 import { startSupervisor } from '../../../../src/server/supervisor/supervisor.ts';
@@ -18,7 +18,7 @@ const ownCode = { setting: 'test', path: join(import.meta.dirname, '../../..'), 
 
 const supervisor = startSupervisor({
   front: {
-    main: join(import.meta.dirname, 'front.ts'),
+    main: join(import.meta.dirname, 'api-process.ts'),
     launcher: join(import.meta.dirname, 'launcher.ts'),
     sandbox: () => frontPlan(settings, undefined, [ownCode]),
     argv: attacks,

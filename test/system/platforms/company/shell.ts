@@ -1,7 +1,7 @@
 /** Finds commands in the guides, runs them as a person would, and counts them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { read } from '../../../house/source.ts';
+import { read } from '../../../architecture/source.ts';
 import { shellBlocks } from '../../../support/documents.ts';
 import type { Machine } from '../../../support/machines.ts';
 

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { parse, stringify } from 'yaml';
-import { read, root } from '../../../house/source.ts';
+import { read, root } from '../../../architecture/source.ts';
 import { lockholmFunction, shellBlocks } from '../../../support/documents.ts';
 import { lockholmMain } from '../../../support/environment.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres } from '../../../support/postgres.ts';

@@ -13,7 +13,7 @@ import {
 import { CreateVolumeCommand, DescribeVolumesCommand, EC2Client } from '@aws-sdk/client-ec2';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { GetObjectCommand, S3Client } from '@aws-sdk/client-s3';
-import { root } from '../../../house/source.ts';
+import { root } from '../../../architecture/source.ts';
 import { shellBlocks } from '../../../support/documents.ts';
 import { clientSettings, decrypt, encryptUnderNewKey } from './clients.ts';
 import { eventually, shell } from './shell.ts';

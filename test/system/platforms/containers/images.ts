@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempDisposableSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { projectFiles, root } from '../../../house/source.ts';
+import { projectFiles, root } from '../../../architecture/source.ts';
 import { debianRoot } from '../../../support/debian.ts';
 import { shellBlocks } from '../../../support/documents.ts';
 import { earlierPackage } from '../../../support/earlier-release.ts';

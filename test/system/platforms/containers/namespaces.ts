@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { retry } from '../../../../src/base/scheduling/retry.ts';
-import { root } from '../../../house/source.ts';
+import { root } from '../../../architecture/source.ts';
 
 /** The address of the namespaces' only machine, which containers and pods can reach too. */
 export const MACHINE_ADDRESS = '10.66.0.1';

@@ -9,20 +9,20 @@ import { leastPolicy, policyWarning } from '../../../../custody/aws/collect/leas
 import { Recording, RecordingError } from '../../../../custody/aws/collect/recording.ts';
 import { RegionError, surveyAccount } from '../../../../custody/aws/collect/survey.ts';
 import { demoRecording } from '../../../../custody/aws/demo.ts';
-import { findingKinds } from '../../../../custody/aws/judge/findings.ts';
+import { findingKinds } from '../../../../custody/aws/evaluate/findings.ts';
 import {
   type AwsCheck,
   type AwsReport,
   buildAwsReport,
   parseAwsCheck,
   runAwsCheck,
-} from '../../../../custody/aws/judge/report.ts';
+} from '../../../../custody/aws/evaluate/report.ts';
 import {
   needsTags,
   parseSelector,
   type Selection,
   SelectionError,
-} from '../../../../custody/aws/judge/selection.ts';
+} from '../../../../custody/aws/evaluate/selection.ts';
 import { awsCsv } from '../../../../custody/aws/render/csv.ts';
 import { awsPage } from '../../../../custody/aws/render/page.ts';
 import { levelStyles } from '../../../../custody/levels.ts';

@@ -1,7 +1,7 @@
 /** The summary of the report on AWS accounts, for the terminal. It shows one example of each finding. */
 
-import { findingKinds, findingRows } from '../../../../custody/aws/judge/findings.ts';
-import type { AwsReport } from '../../../../custody/aws/judge/report.ts';
+import { findingKinds, findingRows } from '../../../../custody/aws/evaluate/findings.ts';
+import type { AwsReport } from '../../../../custody/aws/evaluate/report.ts';
 import {
   changesTitle,
   changeText,
@@ -22,7 +22,7 @@ import {
   scopeText,
   selectionNotes,
   some,
-} from '../../../../custody/aws/render/words.ts';
+} from '../../../../custody/aws/render/text.ts';
 import { type Level, levels } from '../../../../custody/levels.ts';
 import { paragraph, wrapText } from '../../../terminal/text-layout.ts';
 

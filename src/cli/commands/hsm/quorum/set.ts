@@ -11,7 +11,7 @@ import { addLoginOptions, credentials, type HsmSession, withSession } from '../.
 import { changePasswordCommand } from '../../../hsm-client/quorum-state.ts';
 import { confirm } from '../../../terminal/confirm.ts';
 import { Failure } from '../../../terminal/failure.ts';
-import { keeperSteps } from './code-keeper.ts';
+import { keeperSteps } from './unlock-code-holder.ts';
 
 export function registerQuorum(hsm: Command): void {
   const command = hsm

@@ -15,7 +15,7 @@ import { writeNewFile } from '../../../terminal/file-arguments.ts';
 import { print } from '../../../terminal/output.ts';
 import { recordChange } from '../../../terminal/partial-changes.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
-import { stepsAfterReplacement } from '../quorum/code-keeper.ts';
+import { stepsAfterReplacement } from '../quorum/unlock-code-holder.ts';
 import { backUpUnderNewCode, type NewBackup } from './back-up.ts';
 import { KEEP_CODE } from './keep.ts';
 import { recordSavedCode } from './record-saved.ts';

@@ -23,7 +23,7 @@ import { isWithin } from '../../../../base/files/disks.ts';
 import { readPendingRestore } from '../../../../server/backup/restore/pending-restore.ts';
 import { readSealState } from '../../../../server/key-host/commands.ts';
 import { describeUnusableCertificates } from '../../../setup/certificates.ts';
-import { whileServing } from '../../../setup/first-start.ts';
+import { whileServing } from '../../../setup/child-commands.ts';
 import type { Answers } from '../../../setup/questions.ts';
 import { namesIn, writtenFolders } from '../../../setup/service.ts';
 import { listStep, runStep, runSteps } from '../../../setup/steps.ts';
@@ -31,7 +31,7 @@ import { confirm } from '../../../terminal/confirm.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { print } from '../../../terminal/output.ts';
 import { fetchKey } from '../../machine/add.ts';
-import { adoptKeys } from '../admissions.ts';
+import { adoptKeys } from '../enrollments.ts';
 import {
   checkOfSeal,
   machineSteps,

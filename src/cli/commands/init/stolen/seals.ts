@@ -3,8 +3,8 @@
  * before a rotation needs the seal of that time.
  */
 import { join } from 'node:path';
-import { tryToOpen } from '../../../../keys/seal/backup-key.ts';
 import { SealError } from '../../../../keys/seal/file/error.ts';
+import { tryToOpen } from '../../../../keys/seal/offline-unseal.ts';
 import { requireOpensPoint } from '../../../../keys/seal/restore-check.ts';
 import { ServerSeal } from '../../../../keys/seal/server-seal.ts';
 import type { SealState } from '../../../../keys/seal/state.ts';

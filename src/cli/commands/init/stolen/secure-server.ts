@@ -9,7 +9,7 @@ import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import { type SealState, waitingFor } from '../../../../keys/seal/state.ts';
 import type { OperatorOutput } from '../../../../server/platform/service/operator/api.ts';
 import { askServer, callOperator } from '../../../client/operator-client.ts';
-import { runAsOperator } from '../../../setup/first-start.ts';
+import { runAsOperator } from '../../../setup/child-commands.ts';
 import { SEAL_COPY } from '../../../setup/recovery-folder.ts';
 import { prepareRecoveryFolder, runStep } from '../../../setup/steps.ts';
 import { Failure } from '../../../terminal/failure.ts';

@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { messageOf } from '../../../../base/errors.ts';
 import { assertDefined, parseAccountId } from '../../../../base/ids.ts';
-import { OWN_HARDWARE } from '../../../../custody/laws.ts';
+import { OWN_HARDWARE } from '../../../../custody/jurisdictions.ts';
 import { addressText } from '../../../../keys/hsm/client/address.ts';
 import { isOwnAddress } from '../../../../keys/hsm-host/own-address.ts';
 import { tenantMachineId } from '../../../../keys/hsm-host/tenant-machine-id.ts';

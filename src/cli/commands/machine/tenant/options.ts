@@ -1,7 +1,7 @@
 /** The options of an HSM host, other than its settings. */
 
 import { Option } from 'commander';
-import { OWN_HARDWARE } from '../../../../custody/laws.ts';
+import { OWN_HARDWARE } from '../../../../custody/jurisdictions.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../../../terminal/options.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
 import { USER_HELP } from '../../key-store/options.ts';

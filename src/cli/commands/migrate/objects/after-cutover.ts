@@ -6,13 +6,13 @@ import type { CopyMark } from '../../../../base/aws/shapes/lockholm.ts';
 import type { CopyJob } from '../contract.ts';
 import { compareKey, type OnPair, pairsOf } from './compare.ts';
 import { type OpenJob, withConnections } from './connection.ts';
+import { Review } from './detail-comparison.ts';
 import { VersionDetails } from './details.ts';
 import { reportCause, reportError } from './errors.ts';
 import { forEachKey } from './for-each-key.ts';
 import { type KeyHistory, listSource } from './listing.ts';
 import { isMarker, NULL_VERSION, nameOf } from './page.ts';
 import { type KeyPlan, readMarks } from './plan.ts';
-import { Review } from './review.ts';
 import { Scanning } from './scanning.ts';
 
 const BATCH_KEYS = 100;

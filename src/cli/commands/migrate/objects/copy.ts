@@ -8,6 +8,7 @@ import { outlastPause } from '../../../terminal/backup-pause.ts';
 import type { CopyJob, Totals } from '../contract.ts';
 import { type Headers, type OpenJob, withConnections } from './connection.ts';
 import { Deletions, rewindMark } from './deletions.ts';
+import { Review } from './detail-comparison.ts';
 import { addressOf, type VersionAddress, VersionDetails } from './details.ts';
 import { Download } from './download.ts';
 import { Obstacle, RequestError, reportCause, reportError } from './errors.ts';
@@ -22,7 +23,6 @@ import {
 } from './headers.ts';
 import { type ListedVersion, NULL_VERSION, nameOf } from './page.ts';
 import { type KeyPlan, replanKey } from './plan.ts';
-import { Review } from './review.ts';
 import { Scanning } from './scanning.ts';
 import { addToTotals, emptyTotals } from './survey.ts';
 import { payloadOf, SMALL_BYTES, uploadInParts, write } from './upload.ts';

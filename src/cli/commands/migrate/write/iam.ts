@@ -8,8 +8,8 @@
  */
 import type { IAM } from '@aws-sdk/client-iam';
 import { digestOf, type ItemOf, lastPartOf, type PolicyHolder, type Tags, tagList } from '../items.ts';
-import { INTERIM_BOUNDARY, interimTrust, isMigrator } from '../rights/interim.ts';
-import { isAllow, statementsOf } from '../rights/translate.ts';
+import { INTERIM_BOUNDARY, interimTrust, isMigrator } from '../permissions/interim.ts';
+import { isAllow, statementsOf } from '../permissions/translate.ts';
 import { policyText, type WriteContext, type Writers, without } from './writer.ts';
 
 const MAX_POLICY_VERSIONS = 5;

@@ -3,9 +3,9 @@ import type { CreateKeyRequest, KeyMetadata, KMS } from '@aws-sdk/client-kms';
 import { KEY_ID_TAG, KEY_SOURCE_TAG } from '../../../../base/aws/migration.ts';
 import { ignoring } from '../errors.ts';
 import { type ItemOf, lastPartOf, type Values } from '../items.ts';
+import { interimKeyPolicy } from '../permissions/interim.ts';
 import { allPages } from '../read/inventory.ts';
 import { isReplica, isSymmetric } from '../read/keys.ts';
-import { interimKeyPolicy } from '../rights/interim.ts';
 import { MaterialMissing, policyText, type WriteContext, type Writers, without } from './writer.ts';
 
 type KeyKind =

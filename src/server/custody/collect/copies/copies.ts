@@ -7,8 +7,8 @@
 import { type AccountId, parseAccountId, parseKeyId, parseRegion } from '../../../../base/ids.ts';
 import { assumed, recorded, withBasis } from '../../../../custody/basis.ts';
 import { ASK_OPERATOR } from '../../../../custody/doubts.ts';
+import type { Subject } from '../../../../custody/evaluate-facts.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
-import type { Subject } from '../../../../custody/judge.ts';
 import { ANYBODY } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { allImports, type Export, exportsOf, importsOf, sameMaterial } from '../../../services/kms/index.ts';

@@ -13,7 +13,7 @@
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { DEVICE_ROLE, deviceName, devicePinName } from '../../../../custody/names.ts';
-import { THIEF } from '../machines/thief.ts';
+import { THIEF } from '../machines/stolen-machine.ts';
 import { declaredFacts, THIS } from '../parties/declared.ts';
 import { type AccessPeriod, accessToHsmHost } from '../parties/exposures.ts';
 import type { People } from '../parties/people.ts';

@@ -34,8 +34,8 @@ import {
   storageKeyName,
   unlockName,
 } from '../../../../custody/names.ts';
+import { KEPT_COPY } from '../machines/stolen-machine.ts';
 import { claimFacts, supposedPastHosting } from '../machines/tenant-machines.ts';
-import { KEPT_COPY } from '../machines/thief.ts';
 import { buildFacts } from '../parties/people.ts';
 import type { KeyHistory, MaterialHistory } from '../secrets/key-history.ts';
 import type { ExposureContext } from '../secrets/material-exposures.ts';

@@ -33,7 +33,7 @@ import { buildFacts, type People, rootFacts } from '../parties/people.ts';
 import type { KeyHistory, MaterialHistory } from '../secrets/key-history.ts';
 import type { Machine } from '../sources.ts';
 import { machinesOf } from './nodes.ts';
-import { KEPT_COPY, REMOTE_SERVICE } from './thief.ts';
+import { KEPT_COPY, REMOTE_SERVICE } from './stolen-machine.ts';
 
 /** Returns the key hosts that have had the present root key. */
 export const presentKeyHosts = ({ keyHosts }: Machine): readonly KeyHost[] =>

@@ -5,7 +5,7 @@
  *
  * An entry produces facts only about the machine's processes, storage places and secrets. Other code adds the
  * parties that have access to every host in those facts: an assumed root user (custody/defaults.ts), a
- * hosting company (../parties/allegiance.ts) and an attacker who steals the machine (thief.ts).
+ * hosting company (../parties/ownership.ts) and an attacker who steals the machine (stolen-machine.ts).
  */
 
 import type { Fact } from '../../../../custody/facts.ts';

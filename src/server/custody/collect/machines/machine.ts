@@ -17,7 +17,7 @@ import {
 import { buildFacts, type People } from '../parties/people.ts';
 import type { Machine } from '../sources.ts';
 import { hasEnginesElsewhere } from './key-hosts.ts';
-import { REMOTE_SERVICE } from './thief.ts';
+import { REMOTE_SERVICE } from './stolen-machine.ts';
 
 /** Returns the facts about the server itself, which are the same for every key and bucket. */
 export function machineFacts(people: People, machine: Machine): readonly Fact[] {

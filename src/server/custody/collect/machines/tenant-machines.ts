@@ -6,7 +6,7 @@
 
 import { assumed, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import type { Fact } from '../../../../custody/facts.ts';
-import { OWN_HARDWARE } from '../../../../custody/laws.ts';
+import { OWN_HARDWARE } from '../../../../custody/jurisdictions.ts';
 import { isOwnAddress } from '../../../../keys/hsm-host/own-address.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import {
@@ -109,7 +109,7 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
 /**
  * Assumes a hosting company for each address at which the cluster once had HSMs, unless a provider is
  * declared for that address. This covers machines that were emptied, moved or removed. (Removing a machine
- * ends the account's declarations about it.) ../parties/allegiance.ts does the same for the machines that
+ * ends the account's declarations about it.) ../parties/ownership.ts does the same for the machines that
  * have HSMs now, and explains the exception.
  */
 export function supposedPastHosting(

@@ -14,7 +14,7 @@ import {
   TENANT,
   vocabulary,
 } from '../../../../custody/facts.ts';
-import { parseLaw, unknownLaw } from '../../../../custody/laws.ts';
+import { parseLaw, unknownLaw } from '../../../../custody/jurisdictions.ts';
 import {
   backupName,
   builtInParties,

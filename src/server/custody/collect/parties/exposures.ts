@@ -187,7 +187,7 @@ export function accessPeriodsOf(
 
 /**
  * Returns the companies that count as the provider of a machine whose provider is still not declared. They
- * are the same as in `hostingFacts` in allegiance.ts, which explains the condition.
+ * are the same as in `hostingFacts` in ownership.ts, which explains the condition.
  */
 function assumedProviders(present: People): readonly string[] {
   if (present.each('law').length === 0 && present.each('selfhosted').length === 0) return [];

@@ -2,10 +2,10 @@ import { structure } from '../../../../base/aws/operator-shapes.ts';
 import { validationError } from '../../../../base/errors.ts';
 import { rulesTable } from '../../../platform/service/custodians/rules.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { changesInWords, settingsInWords } from '../descriptions.ts';
 import { loadRules, noCustodians, requireEffects } from '../gate.ts';
 import { countWithdrawals } from '../held-settings.ts';
 import type { CustodianParts } from '../parts.ts';
-import { changesInWords, settingsInWords } from '../words.ts';
 
 /**
  * Approves the settings that the server has read, but holds back because they differ from the approved ones.

@@ -5,9 +5,9 @@ import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 import { checkPendingDelays } from '../../../orders/checks.ts';
 import { RULES_ROW, rulesTable } from '../../../platform/service/custodians/rules.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { changesInWords, rulesInWords, settingsInWords } from '../descriptions.ts';
 import { loadRules, requireEffects } from '../gate.ts';
 import type { CustodianParts } from '../parts.ts';
-import { changesInWords, rulesInWords, settingsInWords } from '../words.ts';
 
 interface Input {
   readonly Rules: string;

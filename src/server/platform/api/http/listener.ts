@@ -34,7 +34,6 @@ import {
   type StreamedRoute,
 } from '../protocol.ts';
 import { Admission } from './admission.ts';
-import { answerBody, answerHeaders } from './answer-head.ts';
 import type { RequestBody } from './body-stream.ts';
 import { announcedLength, bufferedRequest } from './buffered-request.ts';
 import { answerPreflight, withCorsHeaders } from './cors.ts';
@@ -65,6 +64,7 @@ import type { RawConnection } from './raw-connection.ts';
 import { RawConnections } from './raw-connections.ts';
 import type { RawRequest } from './raw-request.ts';
 import { BodyMemory, chunksOf, discardRest, readBody } from './read-body.ts';
+import { answerBody, answerHeaders } from './response-headers.ts';
 import { releaseWhenSent, sendStream } from './send-stream.ts';
 
 export type { ListenerLimits, ListenerOptions };

@@ -3,9 +3,9 @@ import type { ServerResponse } from 'node:http';
 import { repeat } from '../../../../base/scheduling/repeat.ts';
 import type { Request } from '../pipeline.ts';
 import type { Reply } from '../protocol.ts';
-import { answerBody, answerHeaders } from './answer-head.ts';
 import { withCorsHeaders } from './cors.ts';
 import type { ListenerLimits } from './listener-limits.ts';
+import { answerBody, answerHeaders } from './response-headers.ts';
 
 /** Parsers skip white space. libcurl requires an average of one byte per second over several seconds. */
 const WHITESPACE = `${' '.repeat(15)}\n`;

@@ -4,7 +4,7 @@
  */
 import { STATUS_CODES } from 'node:http';
 import type { AnsweredRequest, Reply } from '../protocol.ts';
-import { answerBody, answerHeaders } from './answer-head.ts';
+import { answerBody, answerHeaders } from './response-headers.ts';
 
 const SECOND_MS = 1000;
 

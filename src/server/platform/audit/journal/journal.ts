@@ -30,9 +30,9 @@ import {
 } from '../contract.ts';
 import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-event.ts';
 import { Appender, type AppendFence, journalFailure } from './appender.ts';
+import { Links } from './fork-detector.ts';
 import type { Head } from './format.ts';
 import { createHead, type LogParts, readHead, type StoredHead } from './head.ts';
-import { Links } from './links.ts';
 import { expireSegments, replaceLogMacs } from './maintenance.ts';
 import { numberBatches, type Tampering } from './numbering.ts';
 import { LogReader } from './reader.ts';

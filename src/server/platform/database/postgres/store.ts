@@ -24,10 +24,10 @@ import { newestSchema } from '../sqlite/migrate.ts';
 import type { StoredTally } from '../tally-contract.ts';
 import type { PostgresAddress } from './address.ts';
 import { CommitQueue, type Outcome } from './commits.ts';
-import { openCut, type PostgresCut } from './cut.ts';
 import { Database, prepare } from './database.ts';
 import { type CommitMark, Gate, readGateHead } from './gate.ts';
 import { ensureSchema, readSchema } from './migrate.ts';
+import { openCut, type PostgresCut } from './read-snapshot.ts';
 
 interface Head extends CommitMark {
   readonly pruned: string;

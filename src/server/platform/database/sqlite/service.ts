@@ -14,10 +14,10 @@ import {
   setAutomaticCheckpoints,
   shrinkWal,
 } from './checkpoint.ts';
-import { Cuts } from './cuts.ts';
 import { blockedErasure, eraseAll } from './erase.ts';
 import { diagnose } from './failures.ts';
 import type { Reply, Request, RequestOf, WorkerOptions } from './messages.ts';
+import { Cuts } from './read-snapshots.ts';
 import { Reads } from './reads.ts';
 import { Sums } from './sums.ts';
 import { hasWal, rewriteWal } from './wal-recovery.ts';

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { accessDenied, ServiceError, validationError } from '../../../../base/errors.ts';
-import { OWN_HARDWARE, parseLaw, unknownLaw } from '../../../../custody/laws.ts';
+import { OWN_HARDWARE, parseLaw, unknownLaw } from '../../../../custody/jurisdictions.ts';
 import { operationsOf } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import { type MachineProvider, tenantMachineTable } from './machine.ts';

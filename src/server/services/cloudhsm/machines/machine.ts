@@ -6,7 +6,7 @@
 import { isIP, SocketAddress } from 'node:net';
 import { type AccountId, PARTITION } from '../../../../base/ids.ts';
 import { addressMatcher } from '../../../../base/net/trusted-proxies.ts';
-import type { Law } from '../../../../custody/laws.ts';
+import type { Law } from '../../../../custody/jurisdictions.ts';
 import type { Binding } from '../../../../keys/engine/protocol/binding.ts';
 import { TENANT_MACHINE_PREFIX } from '../../../../keys/hsm-host/tenant-machine-id.ts';
 import { toAccountOfId } from '../../../platform/database/charges.ts';
@@ -54,7 +54,7 @@ export const GIVEN_UP_HOSTS = 'hsm-host-given-up/';
 export const givenUpHostTable = settingTable.as<{ readonly time?: number }>();
 
 export interface MachineProvider {
-  /** A company's name, or `OWN_HARDWARE` (custody/laws.ts) if the account owns the machine. */
+  /** A company's name, or `OWN_HARDWARE` (custody/jurisdictions.ts) if the account owns the machine. */
   readonly name: string;
   readonly laws: readonly Law[];
   /**

@@ -15,7 +15,7 @@ import { joinChanges, settingTable } from '../../../platform/database/table.ts';
 import { operationsOf } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { giveUpHsms } from '../cluster/give-up.ts';
+import { giveUpHsms } from '../cluster/mark-lost.ts';
 import { type ClusterRecord, clusterTable, type HsmRecord, membersOf } from '../cluster.ts';
 import { hsmLimitTable } from '../clusters.ts';
 import type { ClusterBackups } from '../operator/cluster-backups.ts';

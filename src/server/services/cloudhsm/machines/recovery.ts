@@ -16,7 +16,7 @@ import { existing, noResource } from '../../../platform/service/resolvers.ts';
 import { backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
 import { requireBackup, requireReady } from '../backups.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { giveUpHsms } from '../cluster/give-up.ts';
+import { giveUpHsms } from '../cluster/mark-lost.ts';
 import { type ClusterRecord, type HsmRecord, putCluster, type StoredCluster } from '../cluster.ts';
 import { requireCluster } from '../clusters.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';

@@ -4,7 +4,7 @@ import { existing } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { operation } from '../cloudhsm.ts';
 import { hasUsableHsm } from '../cluster/describe.ts';
-import { giveUpAdvice } from '../cluster/give-up.ts';
+import { giveUpAdvice } from '../cluster/mark-lost.ts';
 import { createBackupRow } from '../cluster/new-backup.ts';
 import { type ClusterRecord, type HsmRecord, putHsm } from '../cluster.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';

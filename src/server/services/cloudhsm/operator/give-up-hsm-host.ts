@@ -6,7 +6,7 @@ import { rootArn } from '../../../../base/ids.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { giveUpHsms } from '../cluster/give-up.ts';
+import { giveUpHsms } from '../cluster/mark-lost.ts';
 import { type ClusterRecord, type HsmRecord, locationOf, machinesOf } from '../cluster.ts';
 import type { MachineConnections } from '../machines/connections.ts';
 import { GIVEN_UP_HOSTS, givenUpHostTable, isTenantMachine } from '../machines/machine.ts';

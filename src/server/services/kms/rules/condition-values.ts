@@ -1,6 +1,6 @@
 /**
  * Computes the values of KMS condition keys (KMS developer guide, "Condition keys for AWS KMS"). Each
- * operation's declaration (row.ts) maps condition keys to members of the input.
+ * operation's declaration (operation-declaration.ts) maps condition keys to members of the input.
  */
 
 import type { Call, ConditionValues, Target } from '../../../../base/aws/call.ts';

@@ -11,7 +11,7 @@ import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { getPastDamage } from '../../../platform/database/scan-all.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import { operation } from '../operation.ts';
-import { findLastingKeys } from './lasting-keys.ts';
+import { findLastingKeys } from './long-term-keys.ts';
 
 const PAGE = 500;
 

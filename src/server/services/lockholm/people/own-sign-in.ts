@@ -9,10 +9,10 @@ import { providerName } from '../../../../base/aws/issuers.ts';
 import { signInProviderArn } from '../../../../base/aws/sign-in-trust.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { parsePolicy, type Statement } from '../../../../policy/document.ts';
-import { peopleLimitsOf } from '../../../../policy/open-sign-in.ts';
+import { peopleLimitsOf } from '../../../../policy/sso-trust.ts';
 import { isSameName } from '../../../platform/auth/person-search.ts';
 import type { SignInSettings } from '../../../platform/service/platform.ts';
-import type { OwnSignIn, SignInUse } from '../theft/outside-rights.ts';
+import type { OwnSignIn, SignInUse } from '../theft/external-permissions.ts';
 
 /** The settings that identify the company's SSO provider. */
 type SignInNames = Pick<SignInSettings, 'signIn' | 'signInClient' | 'signInClaim'>;

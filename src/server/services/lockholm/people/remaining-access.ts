@@ -15,8 +15,8 @@ import { entityArn, userOrRoleTable, userTable } from '../../../platform/auth/di
 import { ignoreDamage } from '../../../platform/database/damage.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import type { Parts } from '../operation.ts';
-import { accountOfPrincipal, rolesOf } from '../theft/outside-rights.ts';
-import { type LastingKey, originOf } from './lasting-keys.ts';
+import { accountOfPrincipal, rolesOf } from '../theft/external-permissions.ts';
+import { type LastingKey, originOf } from './long-term-keys.ts';
 
 export const REMAINING_SESSIONS: TheftItem = {
   Kind: 'account',

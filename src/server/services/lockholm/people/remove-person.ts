@@ -21,15 +21,15 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import { operationsOf, type ServiceCall } from '../../../platform/service/operation.ts';
 import { withIamPermission } from '../iam-permission.ts';
 import type { Parts } from '../operation.ts';
-import { findOutsideRights, findUnconfirmedRecipient } from '../theft/outside-rights.ts';
+import { findOutsideRights, findUnconfirmedRecipient } from '../theft/external-permissions.ts';
+import { summaryOf } from './list-people.ts';
 import {
   authorizeRevocation,
   deactivationOf,
   findLastingKeys,
   type LastingKey,
   originOf,
-} from './lasting-keys.ts';
-import { summaryOf } from './list-people.ts';
+} from './long-term-keys.ts';
 import { ownSignIn } from './own-sign-in.ts';
 import { describeOtherKeys, findInternalTrust, REMAINING_SESSIONS } from './remaining-access.ts';
 

@@ -41,7 +41,7 @@ import {
   findOutsideRights,
   findUnconfirmedRecipient,
   type OutsideRight,
-} from './outside-rights.ts';
+} from './external-permissions.ts';
 import { canRotateAway } from './stolen-keys.ts';
 
 const operation = operationsOf<typeof model, Pick<Parts, 'rows' | 'engine' | 'clock' | 'guard' | 'live'>>();

@@ -7,7 +7,7 @@ import { parseIsoDate } from '../../../../base/clock.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { malformedXml, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
-import type { BodyChecks } from './checks.ts';
+import type { BodyChecks } from './body-checksums.ts';
 import type { S3Action } from './effects.ts';
 import type { BucketLock, LockMode, ObjectLock, Retention } from './rows.ts';
 import type { S3, S3Target, SupportedHeaders } from './s3.ts';

@@ -99,7 +99,7 @@ export interface BucketRow extends WrappedBucketKeys {
   readonly rekeys?: Rekeys;
 }
 
-/** The re-encryption passes that have begun in a bucket, numbered from 1. See rekey/overtaken-write.ts. */
+/** The re-encryption passes that have begun in a bucket, numbered from 1. See rekey/superseded-write.ts. */
 export interface Rekeys {
   readonly passes: number;
   /** The latest passes that moved a prefix to another key, newest first. */

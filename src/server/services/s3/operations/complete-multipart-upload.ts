@@ -6,7 +6,7 @@ import { algorithms } from '../content/digests.ts';
 import type { ObjectHead } from '../envelope/bucket-key.ts';
 import type { Checksum } from '../envelope/manifest.ts';
 import { invalidPartOrder, invalidRequest, noSuchUpload } from '../errors.ts';
-import { checksumHeaders, checksumXml, givenChecksum } from '../model/checks.ts';
+import { checksumHeaders, checksumXml, givenChecksum } from '../model/body-checksums.ts';
 import { conditionActions, parseSize, type WriteConditions, writeConditions } from '../model/conditions.ts';
 import { customerKeyHeaders, customerKeyReply } from '../model/customer-key.ts';
 import { overtaken } from '../model/early-reply.ts';

@@ -2,7 +2,7 @@ import { assertDefined } from '../../../../base/ids.ts';
 import { type Algorithm, isAlgorithm } from '../content/digests.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
 import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
-import { checksumXml } from '../model/checks.ts';
+import { checksumXml } from '../model/body-checksums.ts';
 import { conditionActions, type WriteConditions, writeConditions } from '../model/conditions.ts';
 import { customerKeyReply } from '../model/customer-key.ts';
 import {

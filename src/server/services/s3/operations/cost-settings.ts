@@ -7,13 +7,13 @@ import { assertDefined } from '../../../../base/ids.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument, invalidRequest, noSuchConfiguration } from '../errors.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
 import {
   type ConfigurationKind,
   type CostConfiguration,
   parseConfiguration,
 } from '../model/buckets/cost-configurations.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import type { BucketRow } from '../model/rows.ts';
 import type { S3Call, S3Target } from '../model/s3.ts';
 import { operation, type S3Operation } from '../operation.ts';

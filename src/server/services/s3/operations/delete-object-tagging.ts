@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../../base/ids.ts';
-import { changeHead } from '../model/versions/change-head.ts';
+import { changeHead } from '../model/versions/change-metadata.ts';
 import { operation } from '../operation.ts';
 import { requestedVersion, versionReply } from './shared/object-read.ts';
 

@@ -8,7 +8,7 @@ import {
   type XmlNode,
 } from '../../../platform/api/rest-xml/xml.ts';
 import { accessDenied, noSuchVersion } from '../errors.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { conditionActions, parseSize, parseTime } from '../model/conditions.ts';
 import { BYPASS_ACTION, bypassHeaders, checkBypassable, wantsBypass } from '../model/lock.ts';
 import { checkKey } from '../model/names.ts';

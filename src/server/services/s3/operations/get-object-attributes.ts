@@ -3,7 +3,7 @@ import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
 import type { Checksum } from '../envelope/manifest.ts';
 import type { PartList } from '../envelope/part-list.ts';
 import { invalidArgument } from '../errors.ts';
-import { checksumXml } from '../model/checks.ts';
+import { checksumXml } from '../model/body-checksums.ts';
 import { parseSize } from '../model/conditions.ts';
 import { customerKeyHeaders } from '../model/customer-key.ts';
 import { lastModifiedOf } from '../model/rows.ts';

@@ -2,7 +2,7 @@ import { assertDefined } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
 import { isDamaged } from '../../../platform/database/damage.ts';
-import { checksumKindXml } from '../model/checks.ts';
+import { checksumKindXml } from '../model/body-checksums.ts';
 import { commonPrefix, LAST, listRows } from '../model/listing.ts';
 import { uploadTable } from '../model/multipart/upload-rows.ts';
 import { parseUploadName, uploadHead, uploadRowId } from '../model/multipart/uploads.ts';

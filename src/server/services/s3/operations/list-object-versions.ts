@@ -3,12 +3,12 @@ import { assertDefined } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument } from '../errors.ts';
-import { checksumKindXml } from '../model/checks.ts';
+import { checksumKindXml } from '../model/body-checksums.ts';
 import { commonPrefix, PageSize } from '../model/listing.ts';
 import { lastModifiedOf, type StoredBucket, type VersionRows } from '../model/rows.ts';
 import { openHead } from '../model/stored-object.ts';
 import { findVersion } from '../model/versions/find-version.ts';
-import { isStandIn, withStandIns } from '../model/versions/stand-ins.ts';
+import { isStandIn, withStandIns } from '../model/versions/placeholders.ts';
 import { type ReadVersion, VersionReader } from '../model/versions/version-reader.ts';
 import {
   isMarker,

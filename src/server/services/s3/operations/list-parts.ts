@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../../base/ids.ts';
 import { openPartHead } from '../envelope/part-list.ts';
-import { checksumKindXml, checksumXml } from '../model/checks.ts';
+import { checksumKindXml, checksumXml } from '../model/body-checksums.ts';
 import { customerKeyHeaders } from '../model/customer-key.ts';
 import { abortReply } from '../model/lifecycle/expiry.ts';
 import { partTable } from '../model/multipart/upload-rows.ts';

@@ -1,8 +1,8 @@
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { type CorsRule, parseCors } from '../model/buckets/cors.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import { operation } from '../operation.ts';
 
 interface Input {

@@ -1,8 +1,8 @@
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { parseLongXml } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidRequest } from '../errors.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import {
   type LifecycleRule,
   MINIMUM_SIZE,

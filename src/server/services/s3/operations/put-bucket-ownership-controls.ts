@@ -1,8 +1,8 @@
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { isOwnership } from '../model/buckets/acl.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import type { Ownership } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 

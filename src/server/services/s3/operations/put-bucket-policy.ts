@@ -1,8 +1,8 @@
 import { assertDefined } from '../../../../base/ids.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { validateBucketPolicy } from '../model/buckets/bucket-policy.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import { operation } from '../operation.ts';
 
 interface Input {

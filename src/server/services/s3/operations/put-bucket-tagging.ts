@@ -1,7 +1,7 @@
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import { bucketTagLimit, parseTagging, type Tags } from '../model/tags.ts';
 import { operation } from '../operation.ts';
 

@@ -3,8 +3,8 @@ import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidBucketState, notImplemented } from '../errors.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import type { BucketRow } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 

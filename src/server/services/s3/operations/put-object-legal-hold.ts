@@ -1,7 +1,7 @@
 import { assertDefined } from '../../../../base/ids.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { lockFacts, missingLockConfiguration } from '../model/lock.ts';
 import { changeObject } from '../model/versions/version-change.ts';
 import { versionIdOf } from '../model/versions/version-rows.ts';

@@ -1,7 +1,7 @@
 import { assertDefined } from '../../../../base/ids.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import {
   BYPASS_ACTION,
   bypassHeaders,

@@ -1,9 +1,9 @@
 import { assertDefined } from '../../../../base/ids.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { objectTagLimit, parseTagging, type Tags } from '../model/tags.ts';
-import { changeHead } from '../model/versions/change-head.ts';
+import { changeHead } from '../model/versions/change-metadata.ts';
 import { operation } from '../operation.ts';
 import { requestedVersion, versionReply } from './shared/object-read.ts';
 

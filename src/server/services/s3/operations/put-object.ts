@@ -1,7 +1,7 @@
 import { BULK_HEADER } from '../../../../base/aws/bulk-work.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { Payload } from '../../../platform/api/rest-xml/payload.ts';
-import { type BodyChecks, bodyChecks, checksumHeaders, checksumReply } from '../model/checks.ts';
+import { type BodyChecks, bodyChecks, checksumHeaders, checksumReply } from '../model/body-checksums.ts';
 import { conditionActions, type WriteConditions, writeConditions } from '../model/conditions.ts';
 import {
   contextReply,

@@ -1,7 +1,7 @@
 import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { parsePublicAccessBlock } from '../model/buckets/public-access.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import type { PublicAccessBlock } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 

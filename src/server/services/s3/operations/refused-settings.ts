@@ -9,7 +9,7 @@
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { notImplemented } from '../errors.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { operation, type S3Operation } from '../operation.ts';
 
 interface RefusedSetting {

@@ -2,7 +2,7 @@ import { assertDefined, parseKmsArn } from '../../../../base/ids.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { accessDenied, invalidRequest } from '../errors.ts';
-import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { inheritKeys, recordMaterial, recordSource } from '../model/earlier-keys.ts';
 import { isLocked } from '../model/lock.ts';
 import type { ObjectRow, StoredBucket, StoredObject } from '../model/rows.ts';

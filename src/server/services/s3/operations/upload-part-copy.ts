@@ -1,7 +1,7 @@
 import { assertDefined } from '../../../../base/ids.ts';
 import { NO_DATA, type Range } from '../envelope/content.ts';
 import { invalidArgument, invalidRequest } from '../errors.ts';
-import { checksumXml } from '../model/checks.ts';
+import { checksumXml } from '../model/body-checksums.ts';
 import { customerKeyHeaders, customerKeyReply } from '../model/customer-key.ts';
 import { recordMaterial } from '../model/earlier-keys.ts';
 import { encryptionReply } from '../model/encryption.ts';

@@ -2,7 +2,7 @@ import { BULK_HEADER } from '../../../../base/aws/bulk-work.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { Payload } from '../../../platform/api/rest-xml/payload.ts';
 import { invalidRequest } from '../errors.ts';
-import { type BodyChecks, bodyChecks, checksumHeader, checksumHeaders } from '../model/checks.ts';
+import { type BodyChecks, bodyChecks, checksumHeader, checksumHeaders } from '../model/body-checksums.ts';
 import { customerKeyHeaders } from '../model/customer-key.ts';
 import { encryptionReply } from '../model/encryption.ts';
 import { requireDigest } from '../model/lock.ts';

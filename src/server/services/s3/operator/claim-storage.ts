@@ -2,7 +2,7 @@ import { structure } from '../../../../base/aws/operator-shapes.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import type { BucketUpkeep } from '../model/storage/bucket-upkeep.ts';
+import type { BucketUpkeep } from '../model/storage/bucket-maintenance.ts';
 
 /**
  * Defines the operator call behind `lockholm recover --claim-bucket`. If a clone of this server has used the

@@ -13,7 +13,7 @@ import type { Checksum } from '../../envelope/manifest.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import { encodePartList, type ListedPart, openPartHead, sealPartSums } from '../../envelope/part-list.ts';
 import { badDigest, entityTooSmall, invalidPart, invalidRequest } from '../../errors.ts';
-import { digestsFor, wrongChecksum } from '../checks.ts';
+import { digestsFor, wrongChecksum } from '../body-checksums.ts';
 import { bindingOf, type ObjectParts, type StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
 import { type Body, type SealedContent, type WrittenContent, writeSealed } from '../storage/write.ts';

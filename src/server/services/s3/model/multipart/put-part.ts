@@ -8,7 +8,7 @@ import { joinChanges } from '../../../../platform/database/table.ts';
 import type { Algorithm } from '../../content/digests.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import { type PartHead, sealPartHead } from '../../envelope/part-list.ts';
-import { type BodyChecks, digestsFor } from '../checks.ts';
+import { type BodyChecks, digestsFor } from '../body-checksums.ts';
 import { overtaken } from '../early-reply.ts';
 import { bindingOf, type CopiedFrom } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';

@@ -13,7 +13,7 @@ import type { ObjectKey } from '../../envelope/object-key.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
 import { encodePartList, openPartSums, type PartList, sealPartSums } from '../../envelope/part-list.ts';
 import { ObjectReader } from '../../envelope/reader.ts';
-import { digestsFor } from '../checks.ts';
+import { digestsFor } from '../body-checksums.ts';
 import { type WrittenPartList, writePartList } from '../multipart/join-parts.ts';
 import { bindingOf, type ObjectRow } from '../rows.ts';
 import {

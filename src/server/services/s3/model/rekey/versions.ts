@@ -20,7 +20,7 @@ import { backupNotReady } from '../storage/bulk-work.ts';
 import type { Contents } from '../storage/storage-reclaimer.ts';
 import type { SealedContent } from '../storage/write.ts';
 import { openHead, readPartList } from '../stored-object.ts';
-import { sealChangedHead } from '../versions/change-head.ts';
+import { sealChangedHead } from '../versions/change-metadata.ts';
 import { findVersion } from '../versions/find-version.ts';
 import { tableOfRow } from '../versions/version-change.ts';
 import { VersionReader } from '../versions/version-reader.ts';

@@ -24,7 +24,7 @@ import { PACKED_MAX } from '../../envelope/pack-location.ts';
 import { release } from '../../envelope/release.ts';
 import { endStream, startStream } from '../../envelope/sealed-file.ts';
 import { innerSize, sealInner } from '../../envelope/two-layers.ts';
-import { type BodyChecks, checkDigests, digestsFor } from '../checks.ts';
+import { type BodyChecks, checkDigests, digestsFor } from '../body-checksums.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
 import { checkKmsSignature, contextOf, MANAGED_KEY, usesBucketKey } from '../encryption.ts';
 import type { EncryptionChoice, ObjectEncryption } from '../encryption-choice.ts';

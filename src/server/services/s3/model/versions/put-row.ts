@@ -19,7 +19,7 @@ import { prepareCopy } from '../migration/copy-marks.ts';
 import type { SourceVersion } from '../migration/source-version.ts';
 import type { Joined } from '../multipart/join-parts.ts';
 import { partTable, uploadTable } from '../multipart/upload-rows.ts';
-import { checkNotOvertaken } from '../rekey/overtaken-write.ts';
+import { checkNotOvertaken } from '../rekey/superseded-write.ts';
 import {
   attributesOf,
   bindingOf,

@@ -3,7 +3,7 @@ import { yieldIfDue } from '../../../../../base/scheduling/time-slice.ts';
 import type { XmlElement } from '../../../../platform/api/rest-xml/xml.ts';
 import { isDamaged } from '../../../../platform/database/damage.ts';
 import { invalidArgument } from '../../errors.ts';
-import { checksumKindXml } from '../../model/checks.ts';
+import { checksumKindXml } from '../../model/body-checksums.ts';
 import type { Listing } from '../../model/listing.ts';
 import { lastModifiedOf, type StoredBucket } from '../../model/rows.ts';
 import type { S3 } from '../../model/s3.ts';

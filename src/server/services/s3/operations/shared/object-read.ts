@@ -2,7 +2,7 @@
 
 import type { Content, Range } from '../../envelope/content.ts';
 import { invalidArgument, invalidPartNumber, invalidRequest } from '../../errors.ts';
-import { checksumReply } from '../../model/checks.ts';
+import { checksumReply } from '../../model/body-checksums.ts';
 import { isUnchanged, notModified } from '../../model/conditions.ts';
 import { customerKeyHeaders } from '../../model/customer-key.ts';
 import { encryptionReply } from '../../model/encryption.ts';

@@ -1,0 +1,161 @@
+/**
+ * The table that compares encryption options ("ways" in the code). Each row is an option, each column a
+ * party, and each cell shows whether that party could read the data. Rows are grouped by where the key is
+ * stored, and equal cells within a group are merged.
+ */
+import Popover from '@cloudscape-design/components/popover';
+import { Fragment } from 'react';
+import { rowSpanOf, wayGroups } from '../../../src/custody/levels.ts';
+import type { CompareEncryptionResponse, EncryptionWay, WayId } from '../api/lockholm.ts';
+import { Link } from '../components/link.tsx';
+import { StepList } from './answer.tsx';
+import { RowVerdicts, Verdict } from './verdict.tsx';
+import './encryption-options.css';
+
+const dollars = new Intl.NumberFormat('en', {
+  style: 'currency',
+  currency: 'USD',
+  trailingZeroDisplay: 'stripIfInteger',
+});
+
+export const PRICES = 'Lockholm charges nothing. The prices are what AWS would charge each month.';
+
+/** Returns the option's monthly price on AWS. AWS has no equivalent of `own-server`. */
+const priceOf = ({ Id, MonthlyCents }: EncryptionWay): string =>
+  Id === 'own-server' ? '' : `${dollars.format(MonthlyCents / 100)} on AWS`;
+
+/** The page on which each option is set up. Options without a page show commands instead. */
+const starts: Readonly<Partial<Record<WayId, string>>> = {
+  'default-key': '/buckets/_create',
+  'customer-key': '/keys/create',
+  'imported-key': '/keys/create?origin=EXTERNAL',
+  'key-store': '/keys/stores',
+};
+
+/** A cell of the table. For merged cells, `row` is the first of their rows. */
+export interface Cell {
+  readonly row: number;
+  readonly column: number;
+}
+
+interface WayTableProps {
+  readonly comparison: CompareEncryptionResponse;
+  /** The selected cell and its handler. If absent, the table is for printing and has no controls. */
+  readonly choice?: { readonly chosen: Cell; readonly choose: (cell: Cell) => void };
+}
+
+export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProps) {
+  // A narrow window shows only the chosen party's column.
+  const look = (column: number) => (choice && column !== choice.chosen.column ? 'other' : '');
+  return (
+    <table className="ways" aria-label="Encryption options">
+      <thead>
+        <tr>
+          <th scope="col">
+            <strong>Encryption option</strong>
+            <Line text="for a new key" price="AWS’s monthly fee" />
+          </th>
+          {Parties.map(({ Actor, Name, Role }, column) => (
+            <th key={Actor} scope="col" className={look(column)}>
+              <strong>{Name}</strong>
+              <span className="small">{Role}</span>
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {Ways.map((way, row) => (
+          <Fragment key={way.Id}>
+            <GroupHeading before={way.Id} columns={Parties.length} />
+            <tr>
+              <th scope="row">
+                <strong>{choice ? <WayStart way={way} /> : way.Name}</strong>
+                <Line text={way.About} price={priceOf(way)} />
+                {!choice && (
+                  <RowVerdicts
+                    all={way.Ratings.map((rating, i) => ({ ...rating, Name: Parties[i]?.Name ?? '' }))}
+                  />
+                )}
+              </th>
+              {way.Ratings.map((rating, column) => {
+                const span = rowSpanOf(Ways, row, column);
+                const content = (
+                  <>
+                    <Verdict rating={rating} />
+                    <span className="small">{rating.How}</span>
+                  </>
+                );
+                const isChosen = choice?.chosen.row === row && choice.chosen.column === column;
+                return (
+                  span > 0 && (
+                    <td
+                      key={Parties[column]?.Actor}
+                      rowSpan={span}
+                      className={`${rating.Level} ${look(column)}`}
+                    >
+                      {choice ? (
+                        <button
+                          type="button"
+                          aria-pressed={isChosen}
+                          onClick={() => choice.choose({ row, column })}
+                        >
+                          {content}
+                        </button>
+                      ) : (
+                        content
+                      )}
+                    </td>
+                  )
+                );
+              })}
+            </tr>
+          </Fragment>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+/** Renders the heading of the group that begins with an encryption option, if there is one. */
+function GroupHeading({ before, columns }: { readonly before: WayId; readonly columns: number }) {
+  const group = wayGroups[before];
+  return (
+    group && (
+      <tr className="group">
+        <th scope="row">
+          <strong>{group.title}</strong>
+          <span className="small">{group.note}</span>
+        </th>
+        <td colSpan={columns}>{group.note}</td>
+      </tr>
+    )
+  );
+}
+
+const Line = ({ text, price }: { readonly text: string; readonly price: string }) => (
+  <span className="small line">
+    <span>{text}</span>
+    <span>{price}</span>
+  </span>
+);
+
+function WayStart({ way: { Id, Name, Steps } }: { readonly way: EncryptionWay }) {
+  const start = starts[Id];
+  return start ? (
+    <Link to={start} fontSize="inherit">
+      {Name}
+    </Link>
+  ) : (
+    <Popover
+      header={Name}
+      size="large"
+      triggerType="custom"
+      dismissAriaLabel="Close"
+      content={<StepList steps={Steps} />}
+    >
+      <button type="button" className="link">
+        {Name}
+      </button>
+    </Popover>
+  );
+}

@@ -1,0 +1,202 @@
+/**
+ * The first step of `lockholm recover`, which ends recovery mode. A server enters that mode (a `Hold`) if its
+ * data may have been rolled back. The operator either rolls the data forward from the backup, or keeps it as
+ * it is. The server then runs, but changes nothing outside its own data until the later steps are approved.
+ */
+
+import { existsSync } from 'node:fs';
+import { mkdir, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { randomUUID } from '../../../base/crypto/random.ts';
+import { choicePath, pendingRestorePath, replacedPath, storePath } from '../../../base/files/data-files.ts';
+import { openDataFolder } from '../../../base/files/data-folder.ts';
+import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
+import { actAsOwner } from '../../../base/files/folder-owner.ts';
+import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import { printable } from '../../../base/text/printable.ts';
+import { isReplacing, readyPath, recoveringPath } from '../../../server/backup/replace-data.ts';
+import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
+import { isHeld, keepHeldData } from '../../../server/backup/stored-recovery-mode.ts';
+import { isRowsChanged } from '../../../server/platform/audit/fresh-rows/entries.ts';
+import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
+import type { Choice, Hold } from '../../../server/recovery/recovery-mode.ts';
+import { askServer, OperatorFailure } from '../../client/operator-client.ts';
+import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { printNotice } from '../../terminal/output.ts';
+import { progressLine, readableSize } from '../../terminal/progress.ts';
+import { firstRetained, readJournal } from '../audit/journal.ts';
+import { type BackupSettings, openCipher, openClient } from '../backup/bucket.ts';
+import type { Step } from './step.ts';
+
+const POLL_MS = 250;
+/**
+ * How long the server may be unresponsive before it counts as stopped. Importing an audit log at a start
+ * takes long.
+ */
+const SILENT_MS = 600_000;
+const KEEP =
+  'This keeps the database as it is, begins a new log, and suspends all accounts until they are reviewed.';
+const FORWARD =
+  'This rolls it forward to that recovery point, which brings back every key, permission and object up to then. Later calls, if there were any, are lost. ' +
+  'If it is a copy, stop it instead. If a copy wrote to the repository meanwhile, this takes over its changes and deletions: see docs/operations/rollback-recovery.md.\n' +
+  'A new log then begins: sessions end, witnesses need its key, and each tenant’s check fails until it is run with --accept-loss.';
+
+/** Returns the cause of recovery mode, or `serving`, or `silent` if the server does not respond. */
+const askForHold = (data: string): Promise<Hold | 'serving' | 'silent'> =>
+  askServer(data, 'DescribeRecovery', {}).then(
+    (answer) => (answer === undefined ? 'silent' : 'serving'),
+    (error: unknown) => (error instanceof OperatorFailure && error.hold) || Promise.reject(error),
+  );
+
+/**
+ * Returns the step that ends recovery mode, or undefined if none is needed. `keeps` is the value of `--keep`.
+ */
+export async function findHoldStep(
+  data: string,
+  keeps: boolean,
+  command: Command,
+  settings: BackupSettings,
+): Promise<Step | undefined> {
+  if (keeps && isReplacing(data))
+    throw new Failure('This server is being rolled forward. Start it, and run lockholm recover.');
+  if (keeps && isHeld(data)) return keepSingleServer(data);
+  if (keeps && existsSync(storePath(data)))
+    throw new Failure(
+      'This server is not in recovery mode. Run lockholm recover without --keep, or start it with another repository.',
+      EXIT_USAGE,
+    );
+  const hold = await askForHold(data);
+  if (hold === 'silent' && keeps) return keepAtNextStart(data);
+  if (typeof hold === 'string') return undefined;
+  const { reason: finding, forward, isNode } = hold;
+  if (keeps)
+    return { finding, remedy: KEEP, run: () => choose(data, 'keep').then(() => waitForServer(data)) };
+  if (forward === undefined)
+    throw new Failure(
+      `${finding}\nTo keep the database as it is instead: lockholm recover --keep\nSee docs/operations/rollback-recovery.md.`,
+    );
+  const prepare = () =>
+    isNode ? choose(data, 'forward') : restoreBeside(data, hold, forward, command, settings);
+  return { finding, remedy: FORWARD, run: () => prepare().then(() => waitForServer(data)) };
+}
+
+const keepSingleServer = (data: string): Step => ({
+  finding: 'This server was found behind its backup repository.',
+  remedy: KEEP,
+  async run() {
+    using _owner = actAsOwner(data);
+    await keepHeldData(data);
+    printNotice(
+      'Create a new repository with lockholm backup init, restart the server with it, and then run lockholm recover again.',
+    );
+    return false;
+  },
+});
+
+/**
+ * Makes the next node keep its database. This is for a deliberate point-in-time recovery, which no node may
+ * detect.
+ */
+const keepAtNextStart = (data: string): Step => ({
+  finding: `No node runs on ${data}.`,
+  remedy: KEEP,
+  async run() {
+    using _owner = actAsOwner(data);
+    await openDataFolder(data);
+    await choose(data, 'keep');
+    printNotice('Start a node on this folder before any other, and then run lockholm recover again.');
+    return false;
+  },
+});
+
+async function choose(data: string, way: Choice['way']): Promise<void> {
+  using _owner = actAsOwner(data);
+  await replaceFileDurably(choicePath(data), `${JSON.stringify({ id: randomUUID(), way })}\n`, 0o600);
+}
+
+async function restoreBeside(
+  data: string,
+  { hasBucket }: Hold,
+  { repository: backup, point }: NonNullable<Hold['forward']>,
+  command: Command,
+  settings: BackupSettings,
+): Promise<void> {
+  if (isReplacing(data)) return;
+  if (existsSync(replacedPath(data)))
+    throw new Failure(`${replacedPath(data)} is left from an earlier recovery. Erase it, or move it away.`);
+  const client = isBucketUrl(backup) ? openClient(backup, command, settings) : undefined;
+  const repository = client && bucketRepository(client, await openCipher(command, settings));
+  // These load the services, which the other commands do not need.
+  const { restoreBackup } = await import('../../../server/backup/restore/restore.ts');
+  const { allTables: tables } = await import('../../../server/operator/subsystems.ts');
+  using _owner = actAsOwner(data);
+  const folder = recoveringPath(data);
+  await rm(folder, { recursive: true, force: true });
+  await mkdir(folder, { mode: 0o700 });
+  const line = progressLine();
+  const restored = join(folder, 'restored');
+  try {
+    const { pendingRestore, losses } = await restoreBackup({
+      backup,
+      repository,
+      tables,
+      data: restored,
+      isRecovery: true,
+      keepsBucketOf: hasBucket ? data : undefined,
+      progress: (bytes) => line.show(`${readableSize(bytes)} read`),
+    }).finally(() => line.end());
+    for (const loss of losses) printNotice(`LOST: ${printable(loss)}`);
+    if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+    // Only the recovery point that the server named is authenticated, so require exactly that one.
+    if (pendingRestore.newestPoint !== point)
+      throw new Failure(
+        'The repository is damaged, or has changed since the server entered recovery mode. If the original still runs, this is a copy: ' +
+          'stop it. Otherwise restart the server, and try again. Nothing was changed.',
+      );
+    const undone = await countUndone(data, restored);
+    if (undone > 0) {
+      printNotice(
+        `LOST: ${undone} changes to keys or permissions that this server has made, and the repository lacks. Accounts stay suspended.`,
+      );
+      process.exitCode = EXIT_INCOMPLETE;
+      const rollback = `${canonicalJson({ ...pendingRestore, newestPoint: null })}\n`;
+      await replaceFileDurably(pendingRestorePath(restored), rollback, 0o600);
+    }
+    await rename(restored, readyPath(data));
+  } catch (error) {
+    await rm(folder, { recursive: true, force: true });
+    throw error;
+  }
+  await syncFolder(data);
+  printNotice(`The earlier data moves to ${replacedPath(data)}. Erase it once you need nothing from it.`);
+}
+
+/**
+ * Counts the server's logged changes that the restored data lacks. There are some if the server ran while its
+ * backup repository was unavailable, or if a copy of the server wrote to that repository.
+ */
+async function countUndone(data: string, restored: string): Promise<number> {
+  const own = new Set<string>();
+  const from = await firstRetained(restored);
+  for await (const entry of readJournal(data, { from })) if (isRowsChanged(entry)) own.add(entry.id);
+  for await (const { id } of readJournal(restored)) if (own.delete(id) && own.size === 0) break;
+  return own.size;
+}
+
+/** Resolves with true when the server answers again. */
+async function waitForServer(data: string): Promise<true> {
+  for (let heard = performance.now(); performance.now() - heard < SILENT_MS; await delay(POLL_MS)) {
+    const isPending = existsSync(choicePath(data)) || isReplacing(data);
+    const hold = await askForHold(data).catch(() => 'silent' as const);
+    if (hold === 'serving') return true;
+    if (hold === 'silent') continue;
+    if (!isPending && hold.failure !== undefined)
+      throw new Failure(`The server is still in recovery mode: ${hold.failure}.`);
+    heard = performance.now();
+  }
+  throw new Failure(
+    'The server does not answer. Read the server log, start it if it has stopped, and run this command again.',
+  );
+}

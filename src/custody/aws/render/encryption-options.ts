@@ -1,0 +1,60 @@
+/**
+ * Builds the table that compares AWS's six encryption options ("ways") in the custody report. The table
+ * always has all six, whether or not the accounts use them.
+ */
+import { prices } from '../../prices.ts';
+import {
+  judgeArrangement,
+  type ProtectionWords,
+  protectionWords,
+  type TwoLevels,
+} from '../evaluate/encryption-setups.ts';
+import type { JudgedResource } from '../evaluate/inventory.ts';
+import type { AwsReport } from '../evaluate/report.ts';
+
+/** One encryption option. Its answer levels apply to the key itself, and not to the data in a service. */
+export interface ComparedWay extends ProtectionWords, TwoLevels {
+  /** The number of the report's resources that use it. */
+  readonly resources: number;
+  readonly price: string;
+}
+
+const PER_KEY = `$${prices.key.usd} a month for each key`;
+
+/** Returns the options, ordered from the most access for AWS to the least. */
+export function compareWays({ resources, findings, remedies }: AwsReport): readonly ComparedWay[] {
+  const exportedKeys = new Set(findings.filter(({ kind }) => kind === 'cheap-way').map(({ arn }) => arn));
+  const wayOf = ({ protection, keys }: JudgedResource) => {
+    if (protection === 'imported' && keys.some((key) => exportedKeys.has(key))) return 'exported';
+    return protection === 'aws-managed' ? 'aws-owned' : protection;
+  };
+  const users = Map.groupBy(resources, wayOf);
+  const way = (id: ReturnType<typeof wayOf>, price: string): ComparedWay => {
+    const protection = id === 'exported' ? 'imported' : id;
+    return {
+      ...protectionWords[protection],
+      ...judgeArrangement(protection, 'stated'),
+      resources: users.get(id)?.length ?? 0,
+      price,
+    };
+  };
+  const priceOfStore = (wanted: string) =>
+    remedies.find(({ store }) => store === wanted)?.price ?? 'Not offered in this partition of AWS';
+  return [
+    {
+      ...way('aws-owned', 'Free'),
+      name: 'Default encryption (AWS owned or AWS managed key)',
+      material: 'AWS',
+      seen: 'Only for an AWS managed key, and only if AWS records the use in CloudTrail',
+    },
+    way('kms', PER_KEY),
+    way('imported', PER_KEY),
+    {
+      ...way('exported', `${PER_KEY}, and $${prices.hsm.usd.toFixed(2)} for each hour that the HSM ran`),
+      name: 'Key exported from CloudHSM',
+      material: 'AWS, in KMS, and anyone who has a copy. The HSM no longer protects the key',
+    },
+    way('cloudhsm', priceOfStore('cloudhsm')),
+    way('external', priceOfStore('external')),
+  ];
+}

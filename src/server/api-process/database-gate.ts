@@ -1,0 +1,179 @@
+/**
+ * The gate: the check that keeps a node from using a PostgreSQL database that has lost commits.
+ *
+ * After a failover or a restore, the database may lack changes that were already acknowledged, such as
+ * revocations. So at startup, and whenever the database has restarted, the node compares the database with
+ * its own history and with the backup repository (`Reconciler`). The node's queries wait until the check
+ * passes. If the database was rolled back, the node enters recovery mode until `lockholm recover` resolves
+ * that.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { messageOf } from '../../base/errors.ts';
+import { isOutage } from '../../base/outage.ts';
+import { repeatSerially } from '../../base/scheduling/repeat.ts';
+import type { Engine } from '../../keys/engine/protocol/messages.ts';
+import type { CallSeal } from '../../keys/seal/state.ts';
+import { BackupError } from '../backup/errors.ts';
+import { accessThrough, repositoryProcess } from '../backup/repository/access.ts';
+import { readPendingRestore } from '../backup/restore/pending-restore.ts';
+import { awaitsRestore } from '../backup/restore/target-store.ts';
+import { repositoryBucket } from '../backup/start.ts';
+import { type Gap, recordGap } from '../history/gaps.ts';
+import { isAlive } from '../platform/database/nodes.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { Election } from '../platform/jobs/election.ts';
+import { carryOut, openForRestore } from '../recovery/apply-choice.ts';
+import type { ReconcilerParts } from '../recovery/newest-point.ts';
+import { NodeHistory } from '../recovery/node-history.ts';
+import { Reconciler } from '../recovery/reconciler.ts';
+import { readChoice } from '../recovery/recovery-mode.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import { waitForRestore } from './postgres.ts';
+import { heldFront } from './recovery-mode.ts';
+import type { OpenFront, StoreAndJournal } from './stages.ts';
+
+type GateFront = StartContext &
+  Pick<StoreAndJournal, 'tables' | 'node' | 'historyFile'> & {
+    readonly seal: CallSeal;
+    readonly engine: Engine;
+  };
+
+const POLL_MS = 100;
+const HELD_POLL_MS = 1000;
+const ADVANCE_MS = 1000;
+
+/**
+ * Creates the dependencies of the `Reconciler`. The parts are closed with `closing`. Neither the database nor
+ * the repository is reached before their first use.
+ */
+async function openParts(
+  front: GateFront,
+  postgres: PostgresStore,
+  closing: AsyncDisposableStack,
+): Promise<ReconcilerParts> {
+  const { settings, seal } = front;
+  // The statements of a running node wait for this check.
+  const database = postgres.database.onGated
+    ? closing.adopt(postgres.gate.connect(), (open) => open.close())
+    : postgres.database;
+  if (settings.backup === null) return { ...front, postgres, database, repository: undefined };
+  const place = { path: settings.backup, bucket: await repositoryBucket(settings, seal) };
+  const child = closing.adopt(repositoryProcess(place), (open) => open.kill());
+  const files = accessThrough(child, new AbortController().signal);
+  return { ...front, postgres, database, repository: { path: place.path, files } };
+}
+
+/**
+ * Runs the check at startup. Until it passes, the node waits or stays in recovery mode.
+ *
+ * @returns The gap (a loss of events) that has yet to be recorded in the audit log, or null.
+ */
+export async function passGate(
+  front: GateFront,
+  postgres: PostgresStore,
+  wasServing: boolean,
+): Promise<Gap | null> {
+  const { settings, log, node, historyFile } = front;
+  await using closing = new AsyncDisposableStack();
+  const parts = await openParts(front, postgres, closing);
+  const { history, nodes = [] } = historyFile.content;
+  const reconciler = new Reconciler(parts, { node, history, nodes, wasServing });
+  let failure: string | undefined;
+  for (let held = closing.use(heldFront(settings, log)); ; ) {
+    const choice = await readChoice(settings.data);
+    if (choice !== undefined) {
+      failure = undefined;
+      held.forgetFailure();
+      await carryOut(choice, settings.data, parts).catch((error: unknown) => {
+        if (!(error instanceof BackupError) || !held.isShown) throw error;
+        failure = error.message;
+      });
+    }
+    if (await awaitsRestore(settings.data, parts.database)) {
+      await held[Symbol.asyncDispose]();
+      await waitForRestore(postgres.database, settings, log);
+      held = closing.use(heldFront(settings, log));
+    }
+    const restore = await readPendingRestore(settings.data);
+    const outcome = (restore && (await openForRestore(restore, parts))) ?? (await reconciler.attempt());
+    if (outcome.is === 'open') {
+      postgres.gate.pass(outcome.head);
+      // Until `watchGate` tracks the node's history, the check can be repeated only by restarting.
+      postgres.database.onGated = () => restart(log, 'the database has restarted while this node started');
+      return outcome.gap;
+    }
+    if (outcome.is === 'held') await held.show({ ...outcome.hold, failure });
+    await delay(outcome.is === 'held' ? HELD_POLL_MS : POLL_MS);
+  }
+}
+
+/**
+ * Records the gap that `passGate` returned, if any. From then on, it tracks the node's history, and repeats
+ * the check within this process whenever the database has restarted.
+ */
+export async function watchGate(
+  front: OpenFront & { readonly election: Election; readonly backedUp: () => Promise<unknown> },
+  postgres: PostgresStore,
+  gap: Gap | null,
+): Promise<NodeHistory> {
+  const { log, closing, rows, events, clock, election, historyFile: file, node } = front;
+  const { journal } = front.audit;
+  if (gap !== null) {
+    log.warn('the database has lost events', { ...gap });
+    await recordGap(gap, postgres.database, rows, events);
+  }
+  const liveNodes = () => {
+    const { nodes, time } = election.roster;
+    return nodes.filter(({ value }) => isAlive(value, time)).map(({ id }) => id);
+  };
+  const parts = { file, postgres, journal, rowLog: front.freshRows.log, rows, clock, liveNodes };
+  const history = await NodeHistory.begin({ ...parts, backedUp: front.backedUp });
+
+  async function check(): Promise<string | undefined> {
+    await using opened = new AsyncDisposableStack();
+    const own = { node, wasServing: true, nodes: [...(file.content.nodes ?? []), ...liveNodes()] };
+    const reaching = await openParts(front, postgres, opened);
+    const isContinuedBy = journal.isContinuedBy.bind(journal);
+    const reconciler = new Reconciler(reaching, {
+      ...own,
+      history: history.current,
+      isContinuedBy,
+    });
+    for (; ; await delay(POLL_MS)) {
+      const outcome = await reconciler.attempt();
+      if (outcome.is === 'held') return outcome.hold.reason;
+      if (outcome.is === 'waiting') continue;
+      if (!outcome.isIntact) return 'the database has lost commits';
+      postgres.gate.pass(outcome.head);
+      return undefined;
+    }
+  }
+  postgres.database.onGated = async () => {
+    const reason = await check().catch((error: unknown) => (isOutage(error) ? undefined : messageOf(error)));
+    if (reason === undefined) return;
+    await history.save();
+    await restart(log, reason);
+  };
+
+  const stopping = new AbortController();
+  const report = (error: Error) =>
+    isOutage(error) || log.warn('the history of this node was not updated', { error });
+  const advancing = repeatSerially({ tickMs: ADVANCE_MS, report }, stopping.signal, async () => {
+    await history.advance();
+    // This waits for the repository, which must not delay the next round.
+    history.decide().catch(() => undefined);
+  });
+  closing.defer(async () => {
+    stopping.abort();
+    await advancing;
+    await history.save();
+  });
+  return history;
+}
+
+/** Ends this API process. The supervisor starts another, which has to pass the gate. */
+export async function restart(log: StartContext['log'], reason: string): Promise<never> {
+  log.warn('the API process restarts', { reason });
+  process.exit(1);
+}

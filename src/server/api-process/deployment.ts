@@ -1,0 +1,90 @@
+/**
+ * Defines everything that differs between a single server and a node of a high-availability cluster.
+ *
+ * main.ts chooses once between single-server.ts and node.ts. The rest of the API process calls this
+ * interface, and does not check which implementation it has. The interface is divided into the stages of
+ * startup, so that no method can be called before what it needs exists: a `Deployment` opens an
+ * `OpenDatabase`, and joining that gives a `Membership`.
+ *
+ * A single server is not a cluster of one, because it would then pay for heartbeats, an election and a read
+ * of the change feed in each call. test/architecture/deployment.test.ts lists the code that is still allowed
+ * to check.
+ */
+
+import type { HostClient } from '../../keys/hsm-host/client.ts';
+import type { CallSeal } from '../../keys/seal/state.ts';
+import type { RolledBackError } from '../backup/errors.ts';
+import type { Backlog } from '../backup/write/backlog.ts';
+import type { Backup } from '../backup/write/backup.ts';
+import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
+import type { BlockJournal } from '../platform/audit/journal/journal.ts';
+import type { JournalStore } from '../platform/audit/journal/store.ts';
+import type { RowState, Store } from '../platform/database/contract.ts';
+import type { Leadership } from '../platform/database/leader.ts';
+import type { FrontRows } from '../platform/database/rows-contract.ts';
+import type { Domain } from '../rotation/domain-keys/domain.ts';
+import type { RotationGuard } from '../rotation/rotate-at-start.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import type { Membership } from './membership.ts';
+import type { ImportingFront } from './restored-log.ts';
+import type { CommonSettings, Engines, OpenFront, Opening, StoreAndJournal } from './stages.ts';
+
+export interface Deployment {
+  /** Returns the clients for the HSM hosts on this machine. `request` asks the supervisor for a socket. */
+  localHsmHosts(request: () => void): readonly HostClient[];
+  /** Calls `request`, which starts the volume host on this machine, if there may be one. */
+  requestLocalVolumeHost(request: () => void): void;
+  /** Resolves when the database is ready to be opened. */
+  awaitDatabase(wasServing: boolean): Promise<void>;
+  /** Whether another API process should try again after this error of the start. */
+  isWorthRetrying(error: unknown, wasServing: boolean): boolean;
+  /**
+   * Enters recovery mode. Called if the data is behind its backup repository. Resolves when the next API
+   * process can start.
+   */
+  hold(error: RolledBackError, wasServing: boolean, halt: (error: Error) => Promise<void>): Promise<void>;
+  /** Opens the database. The data folder MUST be locked. The context's `closing` closes the database. */
+  open(context: StartContext): Promise<OpenDatabase>;
+}
+
+/** An open database. Startup calls these methods in the order in which they are declared. */
+export interface OpenDatabase {
+  /** The store without any wrapper. */
+  readonly store: Store;
+  /** Resolves if the database has stopped working, and a new process can recover it. */
+  readonly restartNeeded: Promise<Error> | undefined;
+  /** This API process's name in the journal. */
+  readonly node: string;
+  readonly leader: Leadership;
+  readonly journalStore: JournalStore;
+  /** Returns the condition that `fenceSeal` puts on the journal's batches, if any. */
+  journalFence(): RowState | undefined;
+  offerJournal(journal: BlockJournal): Promise<StoreAndJournal['journalOperation']>;
+  /** Returns the record of what this store has committed and the backup repository lacks. */
+  openBacklog(journalled: Store): Backlog;
+  /** Wraps the store, so that it refuses the commits of a former leader or under a former seal. */
+  fenceCommits(store: Store): Store;
+
+  /** Calls `halt` if the database fails permanently. */
+  onFailure(halt: (error: Error) => void): void;
+  /** If the seal is being rotated, waits until no other API process is performing the rotation. */
+  lockRotation(seal: CallSeal): Promise<void>;
+  /** Resolves when the database is known not to have lost any commit that this process has seen. */
+  admit(front: Opening & StoreAndJournal & Engines, wasServing: boolean): Promise<void>;
+
+  /** From now on, commits fail once another API process has ended this generation of the seal. */
+  fenceSeal(generation: number): void;
+  /** Moves the journal that a restore has left into the journal's store. */
+  importRestoredLog(front: ImportingFront): Promise<void>;
+  /** Keeps the cached rows and the domain state up to date with the changes of other API processes. */
+  followOthers(freshRows: FreshRows, rows: FrontRows, domain: Domain): void;
+  /** `ownRoots` are the attestation roots that this API process was given, in PEM. */
+  shareSettings(rows: FrontRows, ownRoots: string | undefined): Promise<CommonSettings>;
+  readonly rotation: RotationGuard;
+
+  /**
+   * Joins the other users of the database. `backup` resolves once the services have started, or with
+   * undefined if they fail or have none.
+   */
+  join(front: OpenFront, backup: Promise<Backup | undefined>): Promise<Membership>;
+}

@@ -1,0 +1,239 @@
+/**
+ * Implements `Membership` for a node of a high-availability cluster: it joins the leader election, sends
+ * heartbeats, and monitors the shared PostgreSQL database (docs/internals/decisions/high-availability.md).
+ */
+
+import { hostname } from 'node:os';
+import type { Call } from '../../base/aws/call.ts';
+import { lockholmVersion } from '../../base/files/version.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { serverIdentity } from '../../keys/hosts/preshared-key.ts';
+import { OutdatedError, RolledBackError } from '../backup/errors.ts';
+import { endRestore } from '../backup/restore/finish.ts';
+import type { Backup } from '../backup/write/backup.ts';
+import { mayHaveChanged } from '../backup/write/commit-tracker.ts';
+import { recordNodeHost } from '../custody/collect/machines/node-hosts.ts';
+import type { Gap } from '../history/gaps.ts';
+import { commitsForHosts } from '../log-tree/host-commits.ts';
+import { ensureIdentity } from '../log-tree/identity.ts';
+import { bundlesInDatabase } from '../log-tree/tree/bundle-store.ts';
+import { ensureFirstAccount } from '../operator/accounts/first-account.ts';
+import { machineOf } from '../operator/custody/machine.ts';
+import { archivesInDatabase } from '../orders/archive-store.ts';
+import { CatchUp } from '../platform/database/catch-up.ts';
+import { StoreError } from '../platform/database/contract.ts';
+import type { NodeFacts } from '../platform/database/nodes.ts';
+import { isAlive } from '../platform/database/nodes.ts';
+import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
+import { DatabaseSpace } from '../platform/database/postgres/space.ts';
+import { findLoneStandby } from '../platform/database/postgres/standbys.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import { withRowLock } from '../platform/database/row-lock.ts';
+import { Election } from '../platform/jobs/election.ts';
+import type { Heartbeats } from '../platform/jobs/leader-jobs.ts';
+import { FOREIGN_POINT, holdForRepository } from '../recovery/reconciler.ts';
+import { widestHost } from '../settings/console.ts';
+import type { Settings } from '../settings/settings.ts';
+import { nodeBackup } from './backup-deployments.ts';
+import { restart, watchGate } from './database-gate.ts';
+import { remoteVolumeHost } from './hosts.ts';
+import type { DatabaseWatch, Membership } from './membership.ts';
+import type { OpenFront } from './stages.ts';
+
+/** The results of the startup steps that precede `joinNodes`. */
+export interface NodeStart {
+  readonly url: string;
+  readonly postgres: PostgresStore;
+  /**
+   * The loss of events that the startup check (database-gate.ts) has found, if it has yet to be recorded in
+   * the audit log.
+   */
+  readonly gap: Gap | null;
+  readonly backup: Promise<Backup | undefined>;
+}
+
+interface Announced {
+  readonly election: Election;
+  readonly heartbeats: Heartbeats;
+  /** Records this node's machine and seal for the custody reports of all nodes. */
+  recordHost(): Promise<void>;
+}
+
+const ONLY_WRITTEN =
+  'Write the changed seal to the data folder of this node. It takes effect when the nodes are started with it.';
+
+export async function joinNodes(
+  front: OpenFront,
+  { url, postgres, gap, backup }: NodeStart,
+): Promise<Membership> {
+  const { settings, log, rows, commits, tables } = front;
+  await ensureFirstAccount(rows, front.events);
+  const { election, heartbeats, recordHost } = await announce(front, postgres);
+  const backedUp = async () => (await backup)?.save('brief');
+  const history = await watchGate({ ...front, election, backedUp }, postgres, gap);
+  return {
+    isNode: true,
+    backup: nodeBackup,
+    databaseAddress: parsePostgresUrl(url),
+    hasHistory: true,
+    // A former leader can no longer commit, so a new one takes over its jobs without waiting for their
+    // leases.
+    jobOwner: 'leader',
+    heartbeats,
+    bundles: bundlesInDatabase(postgres.database),
+    sealChanges: { effects: [ONLY_WRITTEN], announce: recordHost },
+    refusedServices: refusedServices(settings),
+    backedUp: async () => (await backup)?.save('long'),
+    countAlive() {
+      const { nodes, time } = election.roster;
+      return nodes.filter(({ value }) => isAlive(value, time)).length;
+    },
+    exclusively: (lock, work) => withRowLock(rows, lock, front.node, work),
+    linkHosts(hsmHost, localVolumes) {
+      const lastCommits = commitsForHosts(postgres, rows);
+      const remoteVolumes = remoteVolumeHost(settings, rows, lastCommits, front);
+      return {
+        volumeHost: remoteVolumes?.client ?? localVolumes,
+        open(identity) {
+          hsmHost.open(identity, lastCommits);
+          remoteVolumes?.open(identity);
+        },
+      };
+    },
+    async identityForHosts() {
+      const identity = await ensureIdentity(rows);
+      return serverIdentity(`${identity.server}\0${identity.log}`);
+    },
+    watchDatabase: () => watchPostgres(front, postgres, election),
+    endRestore: (restore) => endRestore(restore, settings.data, postgres.database),
+    async noteFailedStart(error) {
+      if (error instanceof RolledBackError)
+        await holdForRepository(postgres.database, error.newestPoint.number);
+      else if (error instanceof OutdatedError && front.domain.inForce.rulesSerial > 0) {
+        await holdForRepository(postgres.database, FOREIGN_POINT);
+        await restart(log, error.message);
+      }
+    },
+    // A node keeps nothing on its disk.
+    restoreFiles: async () => undefined,
+    reserveStartSpace: () => undefined,
+    prepareClients: async () => undefined,
+    checkCall: (call) => requireRightClock(call, election),
+    // A node records each change to a key or a permission in its history before it acknowledges one, so that
+    // a failover cannot undo it unnoticed.
+    beforeAnswer(call) {
+      const saving = commits.beforeAnswer(call);
+      if (!history.isUndecided || !mayHaveChanged(call, tables)) return saving;
+      // Both wait for the repository, and their deadlines must not add up.
+      return Promise.all([saving, history.decide()]).then(() => undefined);
+    },
+  };
+}
+
+/** Registers this node, and takes part in the leader election until the API process stops. */
+async function announce(front: OpenFront, postgres: PostgresStore): Promise<Announced> {
+  const { settings, seal, clock, log, closing, store, rows, domain } = front;
+  const { node: name, leader: leadership } = front;
+  const { data, tlsCert } = settings;
+  const recordHost = async (): Promise<void> => {
+    const machine = await machineOf(
+      { data, seal, endpoint: () => '' },
+      widestHost(settings),
+      settings.recoveryFolder,
+    );
+    await recordNodeHost(rows, machine, domain.inForce.sealGeneration, clock.now());
+  };
+  await recordHost();
+  const facts = {
+    release: lockholmVersion(),
+    host: hostname(),
+    folder: data,
+    isPlainHttp: tlsCert === null && !isLoopback(widestHost(settings)),
+  };
+  let ownWork: (() => Pick<NodeFacts, 'jobs' | 'orders'>) | undefined;
+  const election = new Election({
+    node: name,
+    rows,
+    store,
+    leadership,
+    clock,
+    log,
+    databaseTime: () => postgres.now(),
+    facts: () => ({ ...facts, ...ownWork?.() }),
+  });
+  closing.defer(() => election.stop());
+  await election.start();
+  const heartbeats: Heartbeats = {
+    include(work) {
+      ownWork = work;
+    },
+    ofLeader: () => election.roster.leader?.value,
+  };
+  return { election, heartbeats, recordHost };
+}
+
+async function watchPostgres(
+  front: OpenFront,
+  postgres: PostgresStore,
+  election: Election,
+): Promise<DatabaseWatch> {
+  const { live, log, closing, rows } = front;
+  const { database } = postgres;
+  const space = closing.use(new DatabaseSpace(database, () => live.current.storeSize));
+  await space.measure();
+  const free = () => space.free;
+  const catchUp = closing.adopt(new CatchUp(rows, log, () => database.waitMs), (open) => open.stop());
+  return {
+    catchUp: catchUp.run,
+    outlastOutages() {
+      const before = database.waitMs;
+      database.waitMs = front.settings.storeWait * 1000;
+      return () => {
+        database.waitMs = before;
+      };
+    },
+    peers: { catchUp: catchUp.run, databaseSpace: free },
+    health: {
+      databaseProblem: () => catchUp.problem,
+      isWaitingForDatabase: () => catchUp.isWaiting,
+      clockProblem: () => election.clockProblem,
+      leaderProblem: () => election.leaderProblem,
+      lostNodes: () => election.lostNodes.map(({ host, folder }) => [host, folder ?? []].flat().join(':')),
+      databaseOfUnknownSize: () => (space.free.total === Infinity ? database.name : undefined),
+      asynchronousDatabase: async () =>
+        (await postgres.isReplicationAsynchronous()) ? database.name : undefined,
+      loneStandby: () => findLoneStandby(database),
+    },
+    facts: {
+      node: { name: front.node, election },
+      database: { name: database.name, space, verifiesChecksums: () => postgres.verifiesChecksums() },
+    },
+    archives: archivesInDatabase(database, free),
+    rowSpace: { free, reusable: async () => space.reusable },
+    journalSpace: free,
+    isJournalDiskFull: () => false,
+    remoteDisks: () => (Number.isFinite(space.free.total) ? [{ id: 'database', ...space.free }] : []),
+  };
+}
+
+/**
+ * Throws if this node's clock is wrong, because the node would then accept expired sessions and end retention
+ * periods early. Operator calls are still served.
+ */
+function requireRightClock({ caller }: Pick<Call, 'caller'>, election: Election): void {
+  const problem = election.clockProblem;
+  if (problem !== undefined && caller.type !== 'Operator') throw new StoreError('unavailable', problem);
+}
+
+/**
+ * Returns, by name, the services that would keep data on a node's disk, with the condition under which they
+ * are refused.
+ */
+function refusedServices({ objects, volumeHost }: Settings): ReadonlyMap<string, string> {
+  const refused = new Map<string, string>();
+  if (objects === null) refused.set('s3', 'On nodes without the setting --objects');
+  if (volumeHost === null)
+    for (const name of ['ec2', 'ebs'])
+      refused.set(name, 'On nodes without a volume host (lockholm init --as volume-host)');
+  return refused;
+}

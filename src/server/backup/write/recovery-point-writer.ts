@@ -1,0 +1,411 @@
+/**
+ * Appends recovery points to a backup repository. Each has the rows and journal entries that changed since
+ * the previous recovery point. A snapshot has all of them, so that a restore need not start from the first
+ * point.
+ *
+ * Calls that change keys or permissions wait for the next point, so a large object must not delay it. A point
+ * therefore waits at most a second for the content that its rows name. It then lists that content as pending,
+ * and the copy continues in the background. Snapshots are written there too, unless the point depends on one.
+ *
+ * After any failure the writer is discarded. The next one continues from what the repository has, as after a
+ * crash.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { ignoreCorruption, type StoreCut, StoreError } from '../../platform/database/contract.ts';
+import { getRotationRecord } from '../../rotation/rotation-record.ts';
+import { BackupError, blameFile, FileDamage, ignoreDamage, ReplacedError } from '../errors.ts';
+import type { Archive } from '../repository/archive.ts';
+import { ArchiveWriter, openArchive, openPoint } from '../repository/archive.ts';
+import type { ContentSummary, CopiedRow, Point } from '../repository/recovery-point.ts';
+import { outlineOf, withPending } from '../repository/recovery-point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import {
+  endName,
+  numberedName,
+  pointName,
+  pointNumberOf,
+  putFile,
+  snapshotName,
+} from '../repository/repository.ts';
+import type { Reserve } from '../repository/reserve.ts';
+import { ContentWriter, writeContent } from './content.ts';
+import type { KnownDamage } from './damage.ts';
+import { addsNothing, describeInstant } from './describe-point.ts';
+import { writeBlocks, writeLogFiles } from './log-copy.ts';
+import { takeRemoteImages } from './remote-images.ts';
+import { ShortfallCounter } from './skipped-content.ts';
+import { writeSnapshotRows } from './snapshot-rows.ts';
+import type { BackupSource, Instant } from './source.ts';
+import { writeRows } from './source.ts';
+import { isOfEarlierSeal, openAuthentic, readContentRows } from './verify-macs.ts';
+
+/** How long a point waits for its content. */
+const CONTENT_WAIT_MS = 1000;
+/** Beyond this many rows with files, the rows are read back from the repository, to save memory. */
+const MAX_KEPT_ROWS = 50_000;
+const MAX_CUTS = 5;
+
+export interface PointWriterParts {
+  readonly source: BackupSource;
+  readonly repository: RepositoryAccess;
+  readonly id: string;
+  readonly head: Archive<Point> | undefined;
+  /** See `NewestPoint.damaged`. */
+  readonly damaged?: readonly string[];
+  readonly damage?: KnownDamage;
+  readonly isLone: boolean;
+  readonly reserve?: Reserve;
+  /** Records what the repository is about to hold. */
+  readonly announce: (point: Point) => Promise<void>;
+  /** Called when work in the background fails. */
+  readonly failed: (error: unknown) => void;
+  /** Called when the server no longer had some rows or content of a point, or found them damaged. */
+  readonly lost?: () => void;
+}
+
+/** Writes the points and snapshots of one session, and tracks the copying of their content. */
+export class PointWriter {
+  head: Archive<Point> | undefined;
+  readonly shortfall: ShortfallCounter;
+  readonly #parts: PointWriterParts;
+  /** See `Point.pending`. */
+  readonly #pending: Set<string>;
+  /** Work that may still read files of the data folder. */
+  readonly #work = new Set<Promise<unknown>>();
+  readonly #cuts = new Set<StoreCut>();
+  #isChainBroken: boolean;
+
+  constructor(parts: PointWriterParts) {
+    this.#parts = parts;
+    this.head = parts.head;
+    this.#isChainBroken = this.head !== undefined && this.head.name !== pointName(this.lastNumber);
+    this.#pending = new Set(this.#headOfThisSeal()?.pending);
+    this.shortfall = new ShortfallCounter(this.#headOfThisSeal());
+  }
+
+  /**
+   * Returns the last point, if the current seal wrote it. A point of an earlier seal cannot be authenticated,
+   * so nothing is built on its content.
+   */
+  #headOfThisSeal(): Point | undefined {
+    const point = this.head?.summary;
+    return point && !isOfEarlierSeal(point, this.#parts.source) ? point : undefined;
+  }
+
+  /** The number of the last point, even if that is damaged. */
+  get lastNumber(): number {
+    return Math.max(this.head?.summary.number ?? 0, pointNumberOf(this.#parts.damaged?.[0] ?? '0'));
+  }
+
+  /**
+   * Makes the next point begin a new chain. Calls then wait for its snapshot, because no other archive can
+   * restore their changes.
+   */
+  breakChain(): void {
+    this.#isChainBroken = true;
+  }
+
+  /** The number of points and snapshots whose content is still being copied. */
+  get incomplete(): number {
+    return this.#pending.size;
+  }
+
+  /** Copies the content that an earlier writer left unfinished. */
+  resume(): void {
+    this.#finish([...this.#pending]);
+  }
+
+  /**
+   * Copies the content of snapshots that a former leader published late, after this writer had checked for
+   * them.
+   */
+  adopt(snapshots: readonly Point[]): void {
+    this.#finish(snapshots.map(snapshotName).filter((name) => !this.#pending.has(name)));
+  }
+
+  #finish(names: readonly string[]): void {
+    const { repository, source } = this.#parts;
+    const finish = async (): Promise<void> => {
+      for (const name of names) {
+        // A snapshot may never have been published, and a point may have been pruned.
+        if ((await repository.size(name)) !== undefined)
+          await openAuthentic<Point>(repository, name, source)
+            .catch(blameFile(name))
+            .then((archive) => this.#copyContentOf(archive), this.#noteDamage);
+        this.#pending.delete(name);
+      }
+    };
+    void this.#track(finish());
+  }
+
+  /**
+   * Resolves when the content of all points begun before this call has been copied, and rejects if that
+   * fails.
+   */
+  async copied(): Promise<void> {
+    await Promise.all(this.#work);
+  }
+
+  /**
+   * Rejects if another server has continued the repository. Writing a point checks that too, but an idle
+   * server writes none.
+   */
+  checkNotReplaced(): Promise<void> {
+    return this.#checkNotReplaced({ number: this.lastNumber + 1, timeline: this.#parts.source.timeline() });
+  }
+
+  /**
+   * Closes all read snapshots of the database, which would delay erasures. Work that still needs them fails.
+   */
+  releaseDatabase(): void {
+    for (const cut of this.#cuts) void this.#release(cut);
+  }
+
+  /**
+   * Writes a point. Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. See
+   * `Point.isFinal`.
+   */
+  async write(withSnapshot: boolean, isFinal = false): Promise<Point> {
+    // Register the work before taking the read snapshot. Otherwise content that the snapshot refers to could
+    // be removed before it is copied.
+    const background: Promise<unknown>[] = [];
+    const written = Promise.resolve().then(() =>
+      this.#write(withSnapshot, isFinal, (work) => {
+        background.push(work);
+        return this.#track(work);
+      }),
+    );
+    void this.#track(written.then(() => Promise.all(background)));
+    return written;
+  }
+
+  async #write(withSnapshot: boolean, isFinal: boolean, inBackground: <T>(work: Promise<T>) => Promise<T>) {
+    const { source, repository, isLone } = this.#parts;
+    const before = this.#headOfThisSeal();
+    const { point: described, ...instant } = await this.#cut(withSnapshot);
+    const point: Point = isFinal ? { ...described, isFinal } : described;
+    if (
+      before &&
+      !withSnapshot &&
+      instant.unnumbered.length === 0 &&
+      (await this.#isRedundant(point, before))
+    ) {
+      await this.#release(instant.cut);
+      return before;
+    }
+    await this.#parts.announce(point);
+    const archive = new ArchiveWriter(repository, pointName(point.number));
+    if (before === undefined || !point.hasChanges) {
+      const copying = inBackground(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
+      await (isLone ? copying : waitBriefly(copying));
+      return (await this.#publish(archive, point)).summary;
+    }
+    const rows: CopiedRow[] = [];
+    await writeRows(
+      archive,
+      source,
+      instant,
+      before.position,
+      (row) => rows.length < MAX_KEPT_ROWS && rows.push(row),
+    );
+    if (withSnapshot) this.#pending.add(snapshotName(point));
+    else await this.#release(instant.cut);
+    await writeBlocks(archive, instant, before.journal.size);
+    const name = pointName(point.number);
+    const content = rows.length === 0 ? null : numberedName('content', point.number, point.id);
+    if (content !== null) this.#pending.add(name);
+    if (content !== null && rows.length < MAX_KEPT_ROWS)
+      await waitBriefly(inBackground(this.#copyContent(name, { ...point, content }, () => rows)));
+    const published = await this.#publish(archive, { ...point, content });
+    if (rows.length === MAX_KEPT_ROWS) void inBackground(this.#copyContentOf(published));
+    if (withSnapshot)
+      void inBackground(
+        this.#writeSnapshot(point, instant).then(
+          (snapshot) => this.#copyContentOf(snapshot),
+          ignoreCorruption,
+        ),
+      );
+    return published.summary;
+  }
+
+  /**
+   * Reads rows and journal at one instant, and then backs up the HSMs. In that order, the images have every
+   * key that the rows name. If a key store's password changes in between, the rows could lack the password
+   * that the images expect, so both steps are repeated.
+   */
+  async #cut(renew: boolean): Promise<Instant & { readonly point: Point }> {
+    const { source, repository, id, isLone, damage } = this.#parts;
+    const number = this.lastNumber + 1;
+    const intact = (point: Point | undefined) =>
+      point?.clusters.filter(({ copy }) => !damage?.has(copy)) ?? [];
+    let known: Point['clusters'] = intact(this.#headOfThisSeal());
+    const record =
+      source.domain.inForce.sealGeneration > 1 ? await getRotationRecord(source.rows) : undefined;
+    for (let cuts = 1; ; cuts++) {
+      const passwords = source.passwordChanges();
+      const time = source.clock.now();
+      const keys = source.domain.inForce.keys;
+      const instant = await source.cut();
+      this.#cuts.add(instant.cut);
+      const { images, stale } = await source.clusters.take(known, renew, async (image, path) => {
+        const copy = numberedName('clusters', number, image.backupId);
+        if (!(await repository.copy(copy, { path })))
+          throw new BackupError('unavailable', `${path} cannot be read`);
+        return { ...image, copy };
+      });
+      if (
+        passwords === source.passwordChanges() ||
+        images.every((image) => known.includes(image)) ||
+        cuts === MAX_CUTS
+      ) {
+        const remote = isLone
+          ? []
+          : await takeRemoteImages(source, repository, intact(this.head?.summary), number);
+        const domainKeys = [...new Set([...keys, ...source.domain.inForce.keys].map(({ id }) => id))];
+        return {
+          ...instant,
+          point: {
+            ...describeInstant(source, instant, this.#isChainBroken ? undefined : this.#headOfThisSeal()),
+            previous: this.head?.hash ?? '',
+            repository: id,
+            isLone,
+            ...(record && { rotations: record.proofs }),
+            number,
+            time,
+            domainKeys,
+            clusters: [...images, ...remote],
+            staleClusters: stale,
+          },
+        };
+      }
+      known = images;
+      await this.#release(instant.cut);
+    }
+  }
+
+  async #isRedundant(point: Point, before: Point): Promise<boolean> {
+    return (
+      !this.#isChainBroken &&
+      before.pending.length === this.#pending.size &&
+      before.shortfall?.since === this.shortfall.current?.since &&
+      addsNothing(point, before, this.#parts.source)
+    );
+  }
+
+  /**
+   * Rejects with code `behind` if another server has written this point. A plain failure would count as an
+   * outage, and this server would keep acknowledging changes.
+   */
+  async #checkNotReplaced({ number, timeline }: Pick<Point, 'number' | 'timeline'>): Promise<void> {
+    const { repository, source } = this.#parts;
+    const name = pointName(number);
+    if ((await repository.size(name)) === undefined) return;
+    const { summary } = await openAuthentic<Point>(repository, name, source);
+    if (summary.timeline === timeline) return;
+    // An attacker without the seal can copy a point from a former repository, so that must not persist
+    // recovery mode.
+    if (summary.repository !== this.#parts.id)
+      throw new BackupError('behind', `${name} belongs to another repository: check --backup`);
+    throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
+  }
+
+  async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {
+    const { repository, source } = this.#parts;
+    // Check that the previous point is still there. The disk may have been swapped, or another server may
+    // have continued and pruned the repository.
+    const { head } = this;
+    if (head && (await openPoint(repository, head.name).catch(blameFile(head.name))).hash !== head.hash)
+      throw new FileDamage(head.name);
+    await this.#checkNotReplaced(point);
+    const summary = withPending(point, this.#pending, this.shortfall.current);
+    this.head = await archive.publish(summary, source.authenticator, outlineOf(point));
+    if (!point.hasChanges) this.#isChainBroken = false;
+    // A missing point is normally detected through its successor. The newest has none, so record its number.
+    await putFile(repository, endName(point.number), '');
+    await repository.removeEndsBefore(point.number);
+    return this.head;
+  }
+
+  /**
+   * Writes and verifies a snapshot. If the database is corrupt, this rejects with StoreError `corrupt`, and
+   * restores keep using the last good snapshot. Only a snapshot that begins a chain is published anyway,
+   * since later changes depend on it.
+   */
+  async #writeSnapshot(point: Point, instant: Instant): Promise<Archive<Point>> {
+    const { repository, source } = this.#parts;
+    const archive = new ArchiveWriter(repository, snapshotName(point));
+    this.#pending.add(snapshotName(point));
+    this.shortfall.beginSnapshot(point);
+    const isVerified = await writeSnapshotRows(archive, source, instant).catch(ignoreCorruption);
+    await this.#release(instant.cut);
+    const corruption = source.store.damage();
+    if (isVerified === undefined || (corruption !== undefined && point.hasChanges)) {
+      await repository.removeUnique(archive.uploadId);
+      this.#pending.delete(snapshotName(point));
+      throw new StoreError('corrupt', corruption ?? 'the database is corrupt');
+    }
+    if (!isVerified) this.#parts.lost?.();
+    const segments = await writeLogFiles(repository, source, instant);
+    const content = numberedName('content', point.number, `${point.id}-all`);
+    return archive.publish({ ...point, segments, content, isVerified }, source.authenticator);
+  }
+
+  async #copyContentOf(archive: Archive<Point>): Promise<void> {
+    const { repository, source } = this.#parts;
+    await this.#copyContent(archive.name, archive.summary, () =>
+      readContentRows(repository, archive, source),
+    ).catch(this.#noteDamage);
+  }
+
+  /**
+   * Handles a damaged archive, whose content cannot be listed. It begins a new chain, whose snapshot copies
+   * that content instead.
+   */
+  readonly #noteDamage = (error: unknown): void => {
+    const { damage } = this.#parts;
+    if (!(error instanceof FileDamage) || damage === undefined) throw error;
+    damage.add(error.file);
+    this.#pending.delete(error.file);
+    this.breakChain();
+  };
+
+  async #copyContent(
+    of: string,
+    point: Point,
+    rows: () => Iterable<CopiedRow> | AsyncIterable<CopiedRow>,
+  ): Promise<void> {
+    const { repository, source, isLone, reserve } = this.#parts;
+    const { content } = point;
+    if (content === null) return;
+    const create = () => new ContentWriter(repository, source, content, isLone, reserve);
+    const index =
+      (await repository.size(content)) === undefined
+        ? await writeContent(create, rows, reserve)
+        : (await openArchive<ContentSummary>(repository, content).catch(ignoreDamage))?.summary;
+    this.shortfall.count(point, of === snapshotName(point), index?.skipped);
+    this.#pending.delete(of);
+    if (index?.lost) this.#parts.lost?.();
+  }
+
+  async #release(cut: StoreCut): Promise<void> {
+    // This fails only if the store is closed, which ends the read snapshot too.
+    if (this.#cuts.delete(cut)) await cut.close().catch(() => undefined);
+  }
+
+  /** Registers background work. Failed work stays registered, so that `copied` keeps rejecting. */
+  #track<T>(work: Promise<T>): Promise<T> {
+    this.#work.add(work);
+    work.then(
+      () => this.#work.delete(work),
+      (error: unknown) => {
+        this.#parts.failed(error);
+        this.releaseDatabase();
+      },
+    );
+    return work;
+  }
+}
+
+const waitBriefly = (work: Promise<void>): Promise<void> =>
+  Promise.race([work, delay(CONTENT_WAIT_MS, undefined, { ref: false })]);

@@ -1,0 +1,206 @@
+/**
+ * Custody facts about the past: parties (people, companies and roles) that are no longer declared, and
+ * jurisdictions (`law`) that no longer apply to a party. They still count, because a secret that was copied
+ * cannot be taken back. An "exposure" (an `ever` fact) records that a party could have copied a secret in a
+ * period.
+ */
+
+import { recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
+import { partiesIn } from '../../../../custody/defaults.ts';
+import {
+  type Fact,
+  type FactOf,
+  type FactWithoutBasis,
+  factsOfKind,
+  OPERATOR,
+  TENANT,
+} from '../../../../custody/facts.ts';
+import { parseLaw } from '../../../../custody/jurisdictions.ts';
+import { type AccessPeriod, accessSpans, fillFromNext, secretHolders } from './exposures.ts';
+import { type People, SERVER_ROLES } from './people.ts';
+
+/** A former party of these kinds keeps its kind, so that a question about the provider includes it. */
+const PROVIDER_KINDS: readonly string[] = ['host-provider', 'backup-provider', 'database-provider'];
+
+const formerKind = (kind = ''): string => (PROVIDER_KINDS.includes(kind) ? kind : 'former-administrator');
+
+const isServerRole = (party: string): boolean => SERVER_ROLES.some((role) => role === party);
+
+/**
+ * Returns facts about parties that once had access but have been removed or replaced. A former holder of a
+ * secret, such as the seal, still counts as having it, because it cannot be proved that no copy is left. The
+ * same applies to shares and earlier quorums: splitting a secret again does not invalidate its old shares.
+ *
+ * @param suppliers The former suppliers of token issuers' keys. They are no longer declared, although `facts`
+ *   may name them as holders of sessions.
+ */
+export function formerFacts(
+  accessPeriods: readonly AccessPeriod[],
+  facts: readonly Fact[],
+  suppliers: readonly string[],
+): readonly Fact[] {
+  const before = accessPeriods.slice(0, -1);
+  const formerHolders = before.flatMap(({ people, keepersAtWorst }) => [
+    ...secretHolders(people),
+    ...keepersAtWorst,
+  ]);
+  const quorums = before.flatMap(({ people }) => people.each('quorum'));
+  const present = new Set(partiesIn(facts.filter(({ fact }) => fact !== 'ever')));
+  const known = [
+    ...before.flatMap(({ partiesWithAccess }) => partiesWithAccess),
+    ...[...formerHolders, ...factsOfKind(facts, 'ever')].map(({ party }) => party),
+  ];
+  const formerParties = new Set([
+    ...known.filter((party) => !present.has(party)),
+    ...suppliers.filter((party) => present.has(party)),
+  ]);
+  const laws = before
+    .flatMap(({ people }) => people.each('law'))
+    .filter(({ party }) => formerParties.has(party));
+  const kinds = new Map(
+    before.flatMap(({ people }) => people.each('party').map(({ party, kind }) => [party, kind])),
+  );
+  const former = [...formerParties].map(
+    (party): FactWithoutBasis => ({
+      fact: 'party',
+      party,
+      // A placeholder is named after its kind.
+      kind: formerKind(kinds.get(party) ?? party),
+      // The placeholder of a role still belongs to the operator after the role's people are declared by name.
+      owner: isServerRole(party) ? OPERATOR : party,
+    }),
+  );
+  return [...withBasis(recorded('store'), ...former), ...laws, ...formerHolders, ...quorums];
+}
+
+/**
+ * Returns facts about parties whose jurisdiction has changed since an exposure. The earlier government may
+ * have obtained the secret at the time, but cannot compel the party now. So the exposure is repeated for a
+ * separate party that has the earlier jurisdiction and no other access.
+ *
+ * `facts` MUST have the current jurisdictions of all parties, including inherited ones.
+ */
+export function earlierLawFacts(
+  accessPeriods: readonly AccessPeriod[],
+  facts: readonly Fact[],
+): readonly Fact[] {
+  const presentLaws = Map.groupBy(factsOfKind(facts, 'law'), ({ party }) => party);
+  const exposures = Map.groupBy(factsOfKind(facts, 'ever'), ({ party }) => party);
+  const [selfHosted] = factsOfKind(facts, 'selfhosted');
+  return factsOfKind(facts, 'party').flatMap((described) => {
+    const laws = presentLaws.get(described.party);
+    const exposed = exposures.get(described.party);
+    // A party without a jurisdiction is already subject to all of them.
+    if (laws === undefined || exposed === undefined || described.kind === TENANT) return [];
+    // The first declaration of a jurisdiction also applies to the periods before it.
+    const declared = fillFromNext(
+      accessPeriods.map(({ people }) => {
+        const wasYours = people.each('selfhosted').some(({ account }) => account === selfHosted?.account);
+        return lawsOf(people, described.party).map((fact) => ({ fact, wasYours }));
+      }),
+    );
+    const ended = declared.map((each = []) =>
+      each
+        // Skip periods in which the owner ran the server, because an order would then have gone to the owner.
+        .filter(({ fact: { party }, wasYours }) => !(wasYours && (party === OPERATOR || isServerRole(party))))
+        .map(({ fact }) => fact)
+        .filter(({ law }) => !laws.some((present) => present.law === law)),
+    );
+    const distinctLaws = new Map(ended.flat().map((fact) => [lawKey(fact), fact]));
+    return [...distinctLaws].flatMap(([key, law]) => {
+      const applies = (_: AccessPeriod, index: number) => ended[index]?.map(lawKey).includes(key) === true;
+      return underEarlierLaw(described, law, during(accessPeriods, applies, exposed));
+    });
+  });
+}
+
+const lawKey = ({ party, law }: FactOf<'law'>): string => `${law} ${party}`;
+
+/**
+ * Returns the parts of the exposures that lie in the selected periods. The first period includes the time
+ * before it. Consecutive periods are joined, so that a long history does not add facts.
+ */
+function during(
+  accessPeriods: readonly AccessPeriod[],
+  isSelected: (period: AccessPeriod, index: number) => boolean,
+  exposures: readonly FactOf<'ever'>[],
+): readonly FactOf<'ever'>[] {
+  const start = accessPeriods[0]?.from;
+  return accessSpans(accessPeriods, (period, index) =>
+    isSelected(period, index) ? ['selected'] : [],
+  ).flatMap(({ from, to }) => exposures.flatMap((each) => clip(each, from === start ? 0 : from, to)));
+}
+
+/**
+ * Returns facts about the time in which the owner, who now runs the server, was the operator's customer. The
+ * operator's people count as the owner's now. So their exposures of that time are repeated for a separate
+ * party, which belongs to the operator and has the jurisdictions of that time.
+ *
+ * That time consists of the periods that are declared as `hosted`, and of those after the owner's
+ * `selfhosted` declaration was removed. The first declaration of either kind also applies to the periods
+ * before it.
+ */
+export function earlierOperatorFacts(
+  accessPeriods: readonly AccessPeriod[],
+  facts: readonly Fact[],
+  isSelfHostedIn: (period: AccessPeriod) => boolean,
+): readonly Fact[] {
+  const first = accessPeriods.find((each) => isSelfHostedIn(each) || each.people.each('hosted').length > 0);
+  if (first === undefined) return [];
+  const wasCustomer = (period: AccessPeriod) => !isSelfHostedIn(period.from < first.from ? first : period);
+  const exposed = Map.groupBy(factsOfKind(facts, 'ever'), ({ party }) => party);
+  const asCustomer = accessPeriods.filter(wasCustomer);
+  return factsOfKind(facts, 'party').flatMap(({ party: name, owner }) => {
+    const periods = asCustomer.filter(({ people }) => people.worksForOperator(name));
+    if (owner !== TENANT || periods.length === 0) return [];
+    const exposures = during(accessPeriods, wasCustomer, exposed.get(name) ?? []);
+    if (exposures.length === 0) return [];
+    // If no jurisdiction was declared in that time, the party is subject to all of them.
+    const laws = new Map(
+      periods.flatMap(({ people }) => lawsOf(people, name).map((each) => [each.law, each])),
+    );
+    const party = `the former operator’s ${name}`;
+    return [
+      ...withBasis(recorded('store'), { fact: 'party', party, kind: formerKind(), owner: OPERATOR }),
+      ...[...laws.values(), ...exposures].map((fact) => ({ ...fact, party })),
+    ];
+  });
+}
+
+/**
+ * Returns the valid jurisdictions that were declared for a party. The operator's people inherit the
+ * operator's.
+ */
+function lawsOf(people: People, party: string): readonly FactOf<'law'>[] {
+  const declaredFor = (name: string) =>
+    people.each('law').filter((fact) => fact.party === name && parseLaw(fact.law) !== undefined);
+  const own = declaredFor(party);
+  return own.length === 0 && people.worksForOperator(party) ? declaredFor(OPERATOR) : own;
+}
+
+/** Returns the part of an exposure between two times, in milliseconds since the epoch, if there is one. */
+function clip(exposure: FactOf<'ever'>, from: number, to: number): readonly FactOf<'ever'>[] {
+  const first = Math.max(from, exposure.from === undefined ? 0 : Date.parse(exposure.from));
+  const last = Math.min(to, exposure.to === undefined ? Infinity : Date.parse(exposure.to));
+  if (first >= last) return [];
+  return [{ ...exposure, from: toIsoTime(first), ...(last !== Infinity && { to: toIsoTime(last) }) }];
+}
+
+function underEarlierLaw(
+  { kind }: FactOf<'party'>,
+  law: FactOf<'law'>,
+  exposures: readonly FactOf<'ever'>[],
+): readonly Fact[] {
+  if (exposures.length === 0) return [];
+  const isOperator = law.party === OPERATOR;
+  const party = `${isOperator ? 'the operator' : law.party} (formerly under ${law.law} law)`;
+  return [
+    ...withBasis(recorded('store'), {
+      fact: 'party',
+      party,
+      kind: formerKind(kind),
+      owner: isOperator ? OPERATOR : party,
+    }),
+    ...[law, ...exposures].map((fact) => ({ ...fact, party })),
+  ];
+}

@@ -1,0 +1,224 @@
+/**
+ * Applies the declared deployment to the custody facts about one key or bucket (the "subject"). It determines
+ * which parties (people, companies and roles) work for the data's owner, who hosts each machine, and which
+ * jurisdiction (`law`) each party is subject to. It runs last, so that it covers every party and machine that
+ * other collectors add.
+ *
+ * Only a declaration narrows a party's jurisdictions. A party inherits those of the operator or the owner
+ * only if it is known to work for them, as custodians and the holders of a quorum's shares do. But a token or
+ * a program that unseals the server may belong to another company. So its holders stay subject to every
+ * jurisdiction until one is declared for them, and so do parties of unknown owner or role.
+ */
+
+import { assumed, recorded, withBasis } from '../../../../custody/basis.ts';
+import { UNKNOWN_ROLE } from '../../../../custody/defaults.ts';
+import {
+  type Fact,
+  type FactOf,
+  type FactWithoutBasis,
+  factsOfKind,
+  OPERATOR,
+  TENANT,
+} from '../../../../custody/facts.ts';
+import { accountAliases, OWNER, outsiderParty, SLOT_HOLDERS } from '../../../../custody/names.ts';
+import type { Account } from '../../../platform/auth/accounts.ts';
+import { plainBackupHolders } from '../hsms/device.ts';
+import { isQuorum } from '../machines/machine.ts';
+import { machinesOf } from '../machines/nodes.ts';
+import type { Machine } from '../sources.ts';
+import type { AccessPeriod } from './exposures.ts';
+import { earlierLawFacts, earlierOperatorFacts } from './former-parties.ts';
+import type { People } from './people.ts';
+
+export interface Owners {
+  /** The accounts of the subject and of its keys. */
+  readonly accounts: readonly Pick<Account, 'id' | 'name' | 'laws'>[];
+  /** The parties that stand for them. */
+  readonly tenants: readonly string[];
+}
+
+interface Context {
+  readonly accessPeriods: readonly AccessPeriod[];
+  readonly people: People;
+  readonly machine: Machine;
+  readonly accounts: ReadonlyMap<string, Owners['accounts'][number]>;
+}
+
+const HOLDERS_ARE_YOURS = 'you run the server, so the holders of its device’s backups work for you';
+
+/** Returns the facts with owners, hosting companies and inherited jurisdictions filled in. */
+export function withSetUp(given: readonly Fact[], context: Context, owners: Owners): readonly Fact[] {
+  const { people } = context;
+  const isNamed = (account: Owners['accounts'][number]) => declarationOf(people, account);
+  const selfHosted = owners.accounts.every(isNamed) ? owners.accounts.map(isNamed)[0] : undefined;
+  const facts = withOwnerAsTenant(given, people, owners)
+    .filter(({ fact }) => fact !== 'selfhosted' && fact !== 'hosted')
+    .map((fact) => (isOtherTenant(fact, owners) ? { ...fact, ...outsiderParty(fact.party) } : fact));
+  const owned = selfHosted ? withOwnAccounts(runByOwner(facts, context, owners, selfHosted), context) : facts;
+  const withLaws = withInheritedLaws([...owned, ...hostingFacts(owned, context)], context, owners);
+  const { accessPeriods } = context;
+  const isSelfHostedIn = ({ people: declared }: AccessPeriod) =>
+    owners.accounts.every((account) => declarationOf(declared, account));
+  return [
+    ...withLaws,
+    ...earlierLawFacts(accessPeriods, withLaws),
+    ...(selfHosted ? earlierOperatorFacts(accessPeriods, withLaws, isSelfHostedIn) : []),
+  ];
+}
+
+/** Returns the declaration that the owners of the account run the server, if there is one. */
+const declarationOf = (people: People, { id, name }: Owners['accounts'][number]) =>
+  people.each('selfhosted').find(({ account }) => accountAliases(id, name).includes(account));
+
+/**
+ * Whether the fact describes a tenant other than the subject's owner. Such a tenant counts as an external
+ * party.
+ */
+const isOtherTenant = (fact: Fact, { tenants }: Owners): fact is FactOf<'party'> =>
+  fact.fact === 'party' && fact.kind === 'tenant' && !tenants.includes(fact.party);
+
+/** If the subject's own account is declared as an external party, replaces that party with the tenant. */
+function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owners): readonly Fact[] {
+  const [account, ...others] = owners.accounts;
+  const [tenant] = owners.tenants;
+  const aliases = account && others.length === 0 ? accountAliases(account.id, account.name) : [];
+  const own = people
+    .each('party')
+    .find(({ party, kind }) => kind === 'other-account' && aliases.includes(party));
+  if (own === undefined || tenant === undefined) return facts;
+  return facts.flatMap((fact) => {
+    if (!('party' in fact) || fact.party !== own.party) return fact;
+    return fact.fact === 'party' ? [] : { ...fact, party: tenant };
+  });
+}
+
+/**
+ * Applies the declaration "we run this server". The operator's people then belong to the owner, and the owner
+ * is root on the machines. The holders of a hardware HSM's backups count as the owner's people too. The
+ * exception is any backup holder, custodian or seal holder with a foreign jurisdiction, who can be compelled
+ * without the owner.
+ */
+function runByOwner(
+  facts: readonly Fact[],
+  { people, machine }: Context,
+  { accounts, tenants }: Owners,
+  declaration: FactOf<'selfhosted'>,
+): readonly Fact[] {
+  const lawsOf = (parties: readonly string[]) =>
+    factsOfKind(facts, 'law').flatMap(({ party, law }) => (parties.includes(party) ? law : []));
+  const home = [
+    ...lawsOf([OPERATOR, OWNER, ...tenants, ...people.serversUser]),
+    ...accounts.flatMap(({ laws = [] }) => laws),
+  ];
+  const hasForeignLaw = (party: string) => lawsOf([party]).some((law) => !home.includes(law));
+  const isAbroad = ({ party, kind }: FactOf<'party'>) =>
+    (kind === 'approver' || kind === 'keeper') && hasForeignLaw(party);
+  const holders = plainBackupHolders(facts)
+    .filter((party) => !hasForeignLaw(party))
+    .map((party): FactWithoutBasis => ({ fact: 'party', party, kind: UNKNOWN_ROLE, owner: TENANT }));
+  const isOwn = (fact: FactOf<'party'>) =>
+    fact.owner === OPERATOR &&
+    (fact.kind === 'approver' || people.worksForOperator(fact.party)) &&
+    !isAbroad(fact);
+  const roots = machinesOf(machine).flatMap(({ host }) =>
+    tenants.map((party): FactWithoutBasis => ({ fact: 'root', party, host })),
+  );
+  return [
+    ...facts.map((fact) => (fact.fact === 'party' && isOwn(fact) ? { ...fact, owner: TENANT } : fact)),
+    ...withBasis(assumed(HOLDERS_ARE_YOURS, 'holders-are-yours'), ...holders),
+    declaration,
+    ...withBasis(declaration.basis, ...roots),
+  ];
+}
+
+/**
+ * Treats all accounts that are declared as self-hosted as having the same owner. Each keeps its own
+ * jurisdictions.
+ */
+function withOwnAccounts(facts: readonly Fact[], { people, accounts }: Context): readonly Fact[] {
+  const declared = people.each('selfhosted').map(({ account }) => account);
+  const own = [...accounts.values()].filter(({ id, name }) =>
+    accountAliases(id, name).some((alias) => declared.includes(alias)),
+  );
+  return facts.flatMap((fact): readonly Fact[] => {
+    if (fact.fact !== 'party' || fact.kind !== 'other-account') return [fact];
+    const account = own.find(({ id, name }) => accountAliases(id, name).includes(fact.party));
+    if (account === undefined) return [fact];
+    const laws = (account.laws ?? []).map((law) => ({ fact: 'law', party: fact.party, law }) as const);
+    return [{ ...fact, owner: TENANT }, ...withBasis(recorded('store'), ...laws)];
+  });
+}
+
+/**
+ * Assumes a hosting company for each machine that has none declared. There is one exception: the operator's
+ * machines, while no jurisdiction is declared. The operator is then subject to every jurisdiction and has the
+ * same access, so the company would change no answer.
+ */
+function hostingFacts(facts: readonly Fact[], { people, machine }: Context): readonly Fact[] {
+  const kind = 'host-provider';
+  const yours = factsOfKind(facts, 'party').flatMap(({ party, owner }) => (owner === TENANT ? party : []));
+  const yourHosts = factsOfKind(facts, 'root').flatMap(({ party, host }) =>
+    yours.includes(party) ? host : [],
+  );
+  const known = [
+    // A declaration about an unknown machine, such as the one before a move, says nothing about the server's.
+    ...people.each('provider'),
+    ...factsOfKind(facts, 'provider').filter(({ host }) => host !== machine.host),
+  ];
+  const undeclaredHosts = new Set(
+    [...factsOfKind(facts, 'proc'), ...factsOfKind(facts, 'place')]
+      .flatMap(({ host }) => host ?? [])
+      .filter((host) => people.each('law').length > 0 || yourHosts.includes(host)),
+  ).difference(new Set(known.map(({ host }) => host)));
+  if (undeclaredHosts.size === 0) return [];
+  // A hosting company that is declared without a machine may provide any of these machines.
+  const companiesWithoutMachine = people
+    .of(kind)
+    .filter((name) => known.every(({ party }) => party !== name));
+  const parties = [...new Set([kind, ...companiesWithoutMachine])];
+  return withBasis(
+    assumed('nobody declared whose machine this is, so it counts as rented'),
+    { fact: 'party', party: kind, kind, owner: kind },
+    ...[...undeclaredHosts].flatMap((host) =>
+      parties.map((party) => ({ fact: 'provider', party, host }) as const),
+    ),
+  );
+}
+
+/**
+ * Replaces the jurisdictions of the groups `operator` and `owner` with facts that give them to the groups'
+ * members.
+ */
+function withInheritedLaws(
+  facts: readonly Fact[],
+  { people, machine }: Context,
+  owners: Owners,
+): readonly Fact[] {
+  const hasOnlyQuorums = machinesOf(machine).every(({ seal }) => (seal.heldSlots ?? []).every(isQuorum));
+  const laws = Map.groupBy(factsOfKind(facts, 'law'), ({ party }) => party);
+  const ofGroup = (name: string) => laws.get(name) ?? [];
+  // Owners who run the server themselves are its operator, so one declaration is enough for both.
+  const asOperator = factsOfKind(facts, 'selfhosted').length > 0 ? ofGroup(OPERATOR) : [];
+  const ofAccounts = owners.accounts
+    .map(({ laws: own = [] }) => [
+      ...ofGroup(OWNER),
+      ...own.map((law) => ({ law, basis: recorded('store') })),
+    ])
+    .map((declared) => (declared.length > 0 ? declared : asOperator));
+  const yours = ofAccounts.every((each) => each.length > 0) ? ofAccounts.flat() : [];
+  const ofTenants = [...yours, ...(owners.accounts.length === 1 ? owners.tenants.flatMap(ofGroup) : [])];
+  const inheritedBy = ({ party, kind, owner }: FactOf<'party'>) => {
+    if (owners.tenants.includes(party)) return yours;
+    if (laws.has(party) || kind === UNKNOWN_ROLE || people.isUnnamed(party)) return [];
+    const isCustodian = kind === 'approver' || (party === SLOT_HOLDERS && hasOnlyQuorums);
+    const isOperators =
+      (isCustodian || people.worksForOperator(party)) && (owner === OPERATOR || owner === TENANT);
+    return [...(isOperators ? ofGroup(OPERATOR) : []), ...(owner === TENANT ? ofTenants : [])];
+  };
+  return [
+    ...facts.filter((fact) => fact.fact !== 'law' || (fact.party !== OPERATOR && fact.party !== OWNER)),
+    ...factsOfKind(facts, 'party').flatMap((fact) =>
+      inheritedBy(fact).map(({ law, basis }): Fact => ({ fact: 'law', party: fact.party, law, basis })),
+    ),
+  ];
+}

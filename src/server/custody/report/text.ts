@@ -1,0 +1,163 @@
+/**
+ * Wording that the HTML and terminal forms of the custody report share. A "subject" is a key, bucket, volume
+ * or cluster in the report, and its "arrangement" is its encryption option.
+ */
+
+import type { Question } from '../../../custody/evaluate-facts.ts';
+import { levelOfVerdict, levelWords } from '../../../custody/levels.ts';
+import type { SubjectKind } from '../collect/found-subject.ts';
+import { missingOptions, topicWords } from '../model/assumptions.ts';
+import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
+import { namesOf } from '../text/party-names.ts';
+import { exposedText } from './exposure.ts';
+
+/**
+ * Returns the answer to one of the three questions (key material, key use or plaintext) in words. Here, a
+ * government includes the owner's own parties.
+ */
+export const verdictWords = (question: Question, cells: RowReport['cells']): string =>
+  levelWords(levelOfVerdict(question, cells[question]), 'others');
+
+const SHORT_ID_LENGTH = 8;
+
+/** The displayed names of the encryption options, where they differ from the values in the JSON report. */
+const arrangementLabels: Readonly<Partial<Record<ArrangementName, string>>> = {
+  'default key': 'default encryption',
+  'HSM key exported to KMS': 'key exported from CloudHSM to KMS',
+  'HSM cluster used directly': 'keys in HSMs',
+  'key sent by clients': 'customer-provided key (SSE-C)',
+};
+
+/** Returns a subject's first alias, else its abbreviated key id, else its full name. */
+export function shortName({ aliases: [alias], name }: Pick<SubjectReport, 'aliases' | 'name'>): string {
+  if (alias !== undefined) return alias;
+  const id = name.startsWith('arn:aws:kms:') ? name.slice(name.lastIndexOf('/') + 1) : undefined;
+  return id === undefined ? name : `key ${id.slice(0, SHORT_ID_LENGTH)}…`;
+}
+
+/** Returns an encryption option's display name. Its value in JSON is part of the report's format. */
+export const arrangementLabel = (name: ArrangementName): string => arrangementLabels[name] ?? name;
+
+/** Names the subject's arrangement, or counts them if it has several. */
+export const arrangementWords = ({ arrangements }: Pick<SubjectReport, 'arrangements'>): string =>
+  arrangements.length === 1
+    ? arrangements.map(arrangementLabel).join()
+    : `${arrangements.length} kinds of key`;
+
+const kindWords: Readonly<Record<SubjectKind, string>> = {
+  key: 'key',
+  bucket: 'bucket',
+  object: 'object',
+  volume: 'volume',
+  snapshot: 'snapshot',
+  resource: 'resource',
+  's3-root': 'default S3 key of the account',
+  'hsm-cluster': 'HSM cluster',
+  'hsm-key': 'key of an HSM cluster',
+};
+
+/** A description of the subject, in addition to its name. */
+export const aboutWords = (subject: SubjectReport): readonly string[] => [
+  ...(subject.kind === 'key' || subject.kind === 'hsm-cluster' ? [] : [kindWords[subject.kind]]),
+  arrangementWords(subject),
+  ...(subject.state === undefined
+    ? []
+    : [
+        subject.state
+          .replaceAll(/([a-z])([A-Z])/g, '$1 $2')
+          .toLowerCase()
+          .replaceAll('hsm', 'HSM'),
+      ]),
+];
+
+/** Describes which HSMs imported material came from, according to their receipts. */
+export const origins = ({ events }: LineageReport): readonly string[] =>
+  events.flatMap(({ time, from, wrappedHash }) =>
+    from === undefined
+      ? []
+      : [
+          `imported ${time} from HSM ${from.hsmId} of ${from.clusterId}, by its receipt for wrapped bytes of SHA-256 ${wrappedHash}`,
+        ],
+  );
+
+/** Describes how many data keys and plaintexts a principal received. */
+export const received = ({
+  principal,
+  dataKeys,
+  plaintexts,
+}: {
+  readonly principal: string;
+  readonly dataKeys: number;
+  readonly plaintexts: number;
+}): string => `${principal}: ${dataKeys} plaintext data keys, ${plaintexts} plaintexts`;
+
+/**
+ * Returns lines that list who could once have copied a material, and when. Parties with the same period share
+ * a line.
+ */
+export function exposureLines(
+  { exposed }: Pick<SubjectReport, 'exposed'>,
+  id: string,
+  nameOf = (party: string) => party,
+): readonly string[] {
+  const spans = exposed.filter(({ material }) => material === id);
+  const together = Map.groupBy(spans, (span) => exposedText([span], true));
+  return [...together].map(
+    ([when, those]) => `${those.map(({ party }) => nameOf(party)).join(', ')} ${when}`,
+  );
+}
+
+/** Describes each assumption, followed by the command that replaces it. */
+export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly string[] =>
+  unknown.flatMap(({ about, assumed, names, declare }) => [
+    `${topicWords(about)}: ${namesOf(names)}. Assumed: ${assumed}.`,
+    `  ${declare}`,
+  ]);
+
+/**
+ * Returns the hint on how to declare more. It names options, because `custody declare` without any would only
+ * repeat the main questions.
+ */
+const howToDeclare = (options: readonly string[]): string =>
+  options.length > 0
+    ? ['To declare more: lockholm custody declare', ...options.slice(0, 2)].join(' ')
+    : 'For the commands that declare the rest: lockholm custody report --details';
+
+/** Summarises the assumptions in one sentence, followed by the command that replaces them. */
+export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = false): readonly string[] =>
+  unknown.length === 0
+    ? []
+    : [
+        `The report makes assumptions about: ${namesOf(unknown.map(({ about }) => topicWords(about)))}.`,
+        isForTenant
+          ? 'Declare your own jurisdiction with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.'
+          : howToDeclare(missingOptions(unknown)),
+      ];
+
+/** Returns the line above a report that simulates a stopped server. */
+export const supposition = ({ host, stopped }: Pick<Report, 'host' | 'stopped'>): readonly string[] =>
+  stopped
+    ? [
+        `As if the server and the HSMs on ${host} were stopped, and nothing of them left in memory. For the answers while they run, omit --stopped.`,
+      ]
+    : [];
+
+export const UNDECLARED = 'To get a more exact answer, declare';
+export const HOW_TO_DECLARE = 'The operator runs these commands, with real names in place of NAME and LAW.';
+
+/** Describes each earlier set of declarations, with the period in which it applied. */
+export const before = (
+  { declaredBefore }: Pick<Report, 'declaredBefore'>,
+  wordsOf = (fact: string) => fact,
+): readonly string[] =>
+  declaredBefore.map(
+    ({ from, to, facts }) => `${from} to ${to}: ${facts.map(wordsOf).join('; ') || 'nothing'}`,
+  );
+
+/** The words that begin every assumption. */
+export const ASSUMES = 'This assumes that';
+
+/** A paragraph about a subject. It is marked as an assumption if the subject's answers depend on it. */
+export type Note = string | { readonly assumption: string };
+
+export const assumption = (text: string): Note => ({ assumption: text });

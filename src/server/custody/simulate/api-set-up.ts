@@ -1,0 +1,46 @@
+/**
+ * Converts a server's deployment (the `SetUp` of set-up.ts: who runs it, where, and in which jurisdictions)
+ * to and from its form in the API. For the operator, the first account's view is used.
+ */
+
+import type { SetUp } from '../../../base/aws/shapes/lockholm.ts';
+import { validationError } from '../../../base/errors.ts';
+import { type AccountId, FIRST_ACCOUNT } from '../../../base/ids.ts';
+import { type Law, parseLaw, unknownLaw } from '../../../custody/jurisdictions.ts';
+import type { ReporterParts } from '../model/parts.ts';
+import { setUpOf, supposeSetUp } from './set-up.ts';
+
+export async function declaredSetUp(sources: ReporterParts, account: AccountId): Promise<SetUp> {
+  const { runBy, operatorLaws, machine, yourLaws } = await setUpOf(sources, account);
+  const host =
+    typeof machine === 'string'
+      ? { Machine: machine, HostLaws: [] }
+      : ({ Machine: 'rented', Host: machine.name, HostLaws: machine.laws } as const);
+  return { RunBy: runBy, ...host, OperatorLaws: operatorLaws, YourLaws: yourLaws };
+}
+
+/**
+ * Returns sources that simulate a server with this deployment. Throws a validation error for an unknown
+ * jurisdiction.
+ */
+export function withSetUp(sources: ReporterParts, given: SetUp): Promise<ReporterParts> {
+  const { RunBy, Machine, Host = 'host-provider', OperatorLaws, HostLaws, YourLaws } = given;
+  return supposeSetUp(sources, sources.viewer ?? FIRST_ACCOUNT, {
+    runBy: RunBy,
+    operatorLaws: parseLaws(OperatorLaws),
+    machine: Machine === 'rented' ? { name: Host, laws: parseLaws(HostLaws) } : Machine,
+    yourLaws: parseLaws(YourLaws),
+  });
+}
+
+/** The most jurisdictions in one list. Each adds a government to evaluate. */
+const MAX_LAWS = 10;
+
+function parseLaws(texts: readonly string[]): readonly Law[] {
+  if (texts.length > MAX_LAWS) throw validationError(`A list of laws can have at most ${MAX_LAWS}.`);
+  return texts.map((text) => {
+    const law = parseLaw(text);
+    if (law === undefined) throw validationError(unknownLaw(text));
+    return law;
+  });
+}

@@ -1,0 +1,68 @@
+/**
+ * Defines the eight encryption options ("ways") that the custody report compares. Each is evaluated as a
+ * simulated new key on this server: see docs/internals/decisions/custody-levels.md#what-if.
+ */
+
+import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
+import type { AccountId } from '../../../base/ids.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
+import type { MaterialHistory } from '../collect/secrets/key-history.ts';
+import { HSMS_OF_A_STORE, hsmMonth, keyMonth } from '../model/cost.ts';
+import { exportToKms, NEW_KEY, newClusters, newMaterial, preferHardware } from './what-if.ts';
+
+/**
+ * One encryption option. Its name and setup steps depend on the deployment, and are in
+ * encryption-option-text.ts.
+ */
+export interface Way {
+  /** AWS's list price for a month, in US dollars. */
+  readonly usd: number;
+  readonly supposed?: FoundSubject['supposed'];
+  material(account: AccountId, now: number): MaterialHistory;
+}
+
+const KEY = keyMonth(0);
+
+const ownHsms: Way = { usd: KEY, material: (account, now) => newMaterial(account, now, newClusters.own) };
+
+export const ways: Readonly<Record<WayId, Way>> = {
+  'default-key': { usd: 0, material: newMaterial },
+  'customer-key': { usd: KEY, material: newMaterial },
+  'imported-key': {
+    usd: KEY,
+    supposed: { hasSoleCopy: true },
+    material: (account, now) => ({ ...newMaterial(account, now), wasOutside: true }),
+  },
+  'exported-key': {
+    usd: KEY,
+    material: (account, now) => exportToKms(newMaterial(account, now, newClusters.onServer), now),
+  },
+  'key-store': {
+    usd: KEY + hsmMonth({ total: 0, present: HSMS_OF_A_STORE }),
+    material: (account, now) => preferHardware(newMaterial(account, now, newClusters.onServer)),
+  },
+  'own-hsms': ownHsms,
+  'own-hsms-disconnected': { ...ownHsms, supposed: { isDisconnected: true } },
+  'own-server': { usd: 0, supposed: { isOnOwnServer: true }, material: newMaterial },
+};
+
+const PREFIX = 'way:';
+
+/** Returns the name by which a question refers to a new key with this option, such as `way:key-store`. */
+export const wayName = (id: WayId): string => PREFIX + id;
+
+/** Returns the option that such a name refers to, or undefined for any other name. */
+export const wayNamed = (name: string): WayId | undefined =>
+  (Object.keys(ways) as WayId[]).find((id) => wayName(id) === name);
+
+/** Returns a simulated new key of an account, in the form that the custody report evaluates. */
+export const waySubject = (id: WayId, account: AccountId, now: number): FoundSubject => ({
+  kind: 'key',
+  name: wayName(id),
+  account,
+  aliases: ['a new key'],
+  subject: { key: NEW_KEY },
+  under: [],
+  keys: [{ nameInFacts: NEW_KEY, account, isSupposed: true, materials: [ways[id].material(account, now)] }],
+  supposed: ways[id].supposed,
+});

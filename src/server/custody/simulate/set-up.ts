@@ -1,0 +1,134 @@
+/**
+ * Reads or simulates a server's deployment (`SetUp`) as one account sees it: who runs the server, on whose
+ * machine, and in which jurisdictions (`laws`). The custody answers about the provider and governments depend
+ * on it.
+ */
+
+import type { AccountId } from '../../../base/ids.ts';
+import { toIsoTime } from '../../../custody/basis.ts';
+import { OPERATOR, TENANT } from '../../../custody/facts.ts';
+import { type Law, parseLaw } from '../../../custody/jurisdictions.ts';
+import { accountAliases, OWNER } from '../../../custody/names.ts';
+import { getAccount } from '../../platform/auth/accounts.ts';
+import { machinesOf } from '../collect/machines/nodes.ts';
+import { declaredFacts, THIS } from '../collect/parties/declared.ts';
+import { People } from '../collect/parties/people.ts';
+import type { Sources } from '../collect/sources.ts';
+import type { Declared } from '../records/declarations.ts';
+
+/**
+ * A hosting company. In this file, an empty list of jurisdictions means that none is declared, so all of them
+ * apply.
+ */
+export interface Company {
+  readonly name: string;
+  readonly laws: readonly Law[];
+}
+
+export interface SetUp {
+  readonly runBy: 'you' | 'provider';
+  readonly operatorLaws: readonly Law[];
+  /** The hosting company. `own` means that the machine belongs to those who run the server. */
+  readonly machine: Company | 'own' | 'undeclared';
+  readonly yourLaws: readonly Law[];
+}
+
+/**
+ * Returns the declared deployment. If several companies share a role, they appear as one with all their
+ * jurisdictions.
+ */
+export async function setUpOf(sources: Sources, account: AccountId): Promise<SetUp> {
+  const { people, tenant, aliases, recorded, hosts } = await read(sources, account);
+  const lawsOf = (parties: readonly string[]) =>
+    people.each('law').flatMap(({ party, law }) => (parties.includes(party) ? (parseLaw(law) ?? []) : []));
+  const ownOrOperators = (party: string) =>
+    lawsOf([party]).length > 0 ? lawsOf([party]) : lawsOf([OPERATOR]);
+  const union = (all: readonly (readonly Law[])[]) =>
+    all.every((laws) => laws.length > 0) ? [...new Set(all.flat())] : [];
+  const company = (parties: readonly string[]) => ({
+    name: parties.join(' and '),
+    laws: union(parties.map((party) => lawsOf([party]))),
+  });
+  const providers = people.each('provider').filter(({ host }) => hosts.has(host));
+  const declared = new Set(providers.map(({ host }) => host));
+  const isDeclared = declared.has(THIS) || declared.size === hosts.size - 1;
+  const companies = [...new Set(providers.map(({ party }) => party))].filter(
+    (party) => !people.of('root').includes(party),
+  );
+  const isYours = people.each('selfhosted').some((fact) => aliases.includes(fact.account));
+  const yourLaws = [...new Set([...recorded, ...lawsOf([OWNER, tenant, ...aliases])])];
+  return {
+    runBy: isYours ? 'you' : 'provider',
+    operatorLaws: union(people.operators.map(ownOrOperators)),
+    machine: !isDeclared ? 'undeclared' : companies.length > 0 ? company(companies) : 'own',
+    yourLaws: isYours && yourLaws.length === 0 ? lawsOf([OPERATOR]) : yourLaws,
+  };
+}
+
+/**
+ * Returns sources that simulate a server which has always had this deployment. Declarations about other
+ * things still apply.
+ */
+export async function supposeSetUp<S extends Sources>(
+  sources: S,
+  account: AccountId,
+  setUp: SetUp,
+): Promise<S> {
+  const { people, aliases, hosts, machine } = await read(sources, account);
+  const ownedBy = (owner: string) =>
+    people.each('party').flatMap((fact) => (fact.owner === owner ? fact.party : []));
+  const withNewLaw = [OPERATOR, OWNER, TENANT, ...aliases, ...ownedBy(TENANT), ...people.operators];
+  const isOfServer = ({ fact, about }: Declared) => fact === 'provider' && hosts.has(about.host ?? '');
+  const others = sources.declared.filter((each) => !isOfServer(each));
+  const hasPower = (name: string) =>
+    others.some(({ fact, about }) => about.party === name && fact !== 'party' && fact !== 'law');
+  const replaced = people.of('host-provider');
+  const kept = others.filter(
+    ({ fact, about: { party = '' } }) =>
+      fact !== 'selfhosted' &&
+      fact !== 'hosted' &&
+      !(fact === 'law' && withNewLaw.includes(party)) &&
+      !(replaced.includes(party) && !hasPower(party)),
+  );
+  const by = { declaredBy: 'the question', declaredAt: toIsoTime(sources.now()) };
+  const supposed = factsOf(setUp, account, people).map(({ fact, ...about }) => ({ fact, about, ...by }));
+  const declared = [...kept, ...supposed];
+  const history = [{ from: 0, event: '', facts: declared, host: machine.host, user: machine.user }];
+  return {
+    ...sources,
+    declared,
+    declarations: async () => history,
+    declarationsEntries: () => [],
+    supposedLaws: setUp.yourLaws,
+  };
+}
+
+type Item = { readonly fact: string } & Declared['about'];
+
+function factsOf(setUp: SetUp, account: AccountId, people: People): readonly Item[] {
+  const { runBy, operatorLaws, machine } = setUp;
+  const under = (party: string, laws: readonly Law[]) => laws.map((law) => ({ fact: 'law', party, law }));
+  const company = ({ name, laws }: Company) => [
+    { fact: 'party', party: name, kind: 'host-provider', owner: name },
+    ...under(name, laws),
+  ];
+  const providers = machine === 'own' ? people.of('root') : machine === 'undeclared' ? [] : [machine.name];
+  return [
+    ...(runBy === 'you' ? [{ fact: 'selfhosted', account }] : under(OPERATOR, operatorLaws)),
+    ...(typeof machine === 'object' ? company(machine) : []),
+    ...providers.map((party) => ({ fact: 'provider', party, host: THIS })),
+  ];
+}
+
+async function read(sources: Sources, id: AccountId) {
+  const [account, machine] = await Promise.all([getAccount(sources.rows, id), sources.machine()]);
+  const people = new People(declaredFacts(sources.declared));
+  return {
+    machine,
+    people,
+    tenant: people.tenantOf(id, account?.name ?? ''),
+    aliases: accountAliases(id, account?.name),
+    recorded: sources.supposedLaws ?? account?.laws ?? [],
+    hosts: new Set([THIS, ...machinesOf(machine).map(({ host }) => host)]),
+  };
+}

@@ -1,0 +1,68 @@
+/**
+ * Turns the facts that the operator has declared for the custody report, such as `law(staff, EU)`, into
+ * English sentences. custody/facts.ts defines the facts.
+ */
+
+import { type FactName, OPERATOR, vocabulary } from '../../../custody/facts.ts';
+import { parseLaw } from '../../../custody/jurisdictions.ts';
+import { OWNER } from '../../../custody/names.ts';
+import { lawsWords } from '../../../custody/set-up-text.ts';
+import { THIS } from '../collect/parties/declared.ts';
+import { capitalize, partyWords } from './party-names.ts';
+import { thing } from './proof-steps.ts';
+
+const groups = new Map([
+  [OPERATOR, 'the operator'],
+  [OWNER, 'the owner of each account'],
+  [THIS, 'this server’s machine'],
+]);
+
+/** Returns the words for the name of a party, a machine, a process, a place or a secret. */
+export const nameWords = (name: string): string =>
+  groups.get(name) ?? (partyWords(name) === name ? thing(name) : partyWords(name));
+
+/**
+ * The sentence for each kind of fact. The arguments are in the order of `vocabulary`, and an absent one is
+ * `-`.
+ */
+const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[]) => string>>> = {
+  party: (party, kind) => `${party} takes part as ${kind}`,
+  law: (party, law) => `${party} is under ${lawsWords([parseLaw(law) ?? []].flat())}`,
+  selfhosted: (account) => `account ${account} runs this server itself`,
+  hosted: () => 'the operator runs this server only for customers',
+  root: (party, host) => `${party} administers ${host}`,
+  provider: (party, host) => `${party} provides ${host}`,
+  issuer: (party, issuer) => `${party} runs the identity provider ${issuer}`,
+  sealedmem: (host) => `the provider of ${host} cannot read its memory`,
+  account: (party, user) => `${party} can act as ${user}`,
+  confined: (party) => `${party} can run only the lockholm command`,
+  net: (party, process) => `${party} can reach ${process}`,
+  keeper: (party, secret) => `${party} has ${secret}`,
+  share: (party, secret) => `${party} has a share of ${secret}`,
+  quorum: (secret, k) => `${k} shares yield ${secret}`,
+  approve: (_, group, k, key) => `${k} of ${group} can approve the use of ${key === '-' ? 'any key' : key}`,
+  sole: (party, material) => `${party} has the only outside copy of ${material}`,
+  chooses: (party, process, mode) =>
+    `${party} chooses the program of ${process}${mode === 'auto' ? '' : ', with your consent'}`,
+  place: (place, _, host, until) =>
+    `${place} is on ${host === '-' ? 'a machine' : host}${until === '-' ? '' : ` until ${until}`}`,
+  reader: (party, place) => `${party} can read ${place}`,
+  retention: (place, days) => `${place} keeps deleted rows for at most ${days} days`,
+  pruned: (place, until) => `${place} has nothing from before ${until}`,
+  strong: (secret) => `${secret} withstands guessing`,
+  remote: (secret) => `${secret} needs another machine, which refuses a stolen one`,
+  hardware: (place, host, party) =>
+    `${place} on ${host} is hardware whose PIN cannot extract a key or make a backup, and ${party} holds its backups`,
+  tls: (process) => `calls to ${process} are encrypted`,
+};
+
+/** Returns a fact's text as a sentence. Other text is unchanged, as is a fact in which a name has a comma. */
+export function declarationWords(text: string): string {
+  const [, name = '', list = ''] = /^([a-z]+)\((.*)\)$/s.exec(text) ?? [];
+  if (!Object.hasOwn(sentences, name)) return text;
+  const fact = name as FactName;
+  // A list of names is in square brackets.
+  const names = list.split(/, (?![^[]*\])/).map(nameWords);
+  const isComplete = names.length === Object.keys(vocabulary[fact]).length;
+  return isComplete ? capitalize(sentences[fact]?.(...names) ?? text) : text;
+}

@@ -1,0 +1,75 @@
+/**
+ * Computes the sandbox rules of the API process and of the volume host:
+ * docs/internals/decisions/confinement.md.
+ */
+
+import { homedir } from 'node:os';
+import { basename, dirname, join, resolve } from 'node:path';
+import type { LaunchPlan, Need } from '../../base/processes/confinement.ts';
+import { programFile } from '../../base/program-file.ts';
+import { hsmHomeProbes } from '../../keys/hsm-host/home.ts';
+import { frontNeeds } from '../settings/sandbox-paths.ts';
+import type { Settings } from '../settings/settings.ts';
+
+/** Whether to use the sandbox. A development server has no real keys, and starts faster without it. */
+export const isSandboxed = ({ sandbox, dev }: Settings): boolean => sandbox === 'on' && !dev;
+
+/**
+ * Returns the API process's plan. `more` has the paths that do not follow from the settings alone. Nothing in
+ * the plan may come from a file that the API process can write.
+ */
+export function frontPlan(settings: Settings, settingsFile?: string, more: readonly Need[] = []): LaunchPlan {
+  const { seal, data, recoveryFolder, keyHost, keyHostKey } = settings;
+  const needs = [...frontNeeds(settings), ...more];
+  // In a container, the seal is a private copy of a secret that is mounted beside the other secrets.
+  const besideFiles = needs.filter(({ access }) => access === 'file').map(({ path }) => dirname(path));
+  const copies = [
+    ...besideFiles.map((folder) => join(folder, basename(seal))),
+    ...[data, recoveryFolder ?? data].map((folder) => join(folder, 'seal')),
+  ];
+  // With the pre-shared key, the API process could fetch the host secrets of HSMs from the key host.
+  const own = keyHost === null ? [seal, join(dirname(seal), 'next-seal')] : [keyHostKey];
+  return {
+    needs,
+    secrets: [...new Set([...own, ...copies, ...hsmHomeProbes(settings)])],
+    // Without a configuration file, a reload reads one that appears in the working folder.
+    trusted: [
+      resolve(settingsFile ?? 'lockholm.yaml'),
+      programFile('main'),
+      process.execPath,
+      ...profile(),
+      ...savedClusters(),
+    ],
+  };
+}
+
+/**
+ * Returns the user's shell profile, which the sandbox must protect, because shells of that user execute it. A
+ * user may have no home folder.
+ */
+function profile(): readonly string[] {
+  try {
+    return [join(homedir(), '.profile')];
+  } catch {
+    return [];
+  }
+}
+
+/**
+ * Returns the folder of saved HSM profiles, which the sandbox must protect. A saved profile names an HSM and
+ * the file whose content commands send to it as a password.
+ */
+function savedClusters(): readonly string[] {
+  const { XDG_STATE_HOME: state } = process.env;
+  return state ? [resolve(state, 'lockholm', 'clusters')] : [];
+}
+
+/**
+ * Returns the volume host's plan. Its permissions are a subset of the API process's, so the check of that
+ * process's sandbox covers it too.
+ */
+export const volumeHostPlan = ({ needs, secrets }: LaunchPlan): LaunchPlan => ({
+  needs: needs.filter(({ setting }) => setting === 'data' || setting === 'DNS'),
+  secrets,
+  trusted: [],
+});

@@ -1,0 +1,268 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { HARDENING_FLAGS } from '../../src/base/processes/hardening.ts';
+import { codeOnly, read, sourceFiles, withoutComments } from './source.ts';
+
+interface Rule {
+  readonly name: string;
+  readonly pattern: RegExp;
+  /** Path prefixes in src/ where it is allowed. */
+  readonly allowed: readonly string[];
+  /** Texts that the pattern must find, so that a rule cannot become ineffective. */
+  readonly catches: readonly string[];
+}
+
+const rules: readonly Rule[] = [
+  {
+    name: 'keys are made, opened and used in keys/engine/, keys/hsm/ and devices only, data keys of objects in server/services/s3/envelope/, of volumes in their host, those of TLS in server/operator/tls/; key material is encrypted for its import',
+    pattern:
+      /\b(?:create(?:Cipher|Decipher)iv|createPrivateKey|generateKey(?:Pair)?(?:Sync)?|hkdf(?:Sync)?|private(?:Encrypt|Decrypt)|diffieHellman|subtle)\b/,
+    allowed: [
+      'base/crypto/gcm.ts',
+      'keys/algorithms/',
+      'keys/engine/',
+      'keys/seal/file/',
+      'keys/hsm/',
+      'keys/pkcs11/',
+      'keys/hsm-host/broker/',
+      'server/services/s3/envelope/',
+      'keys/volume-host/store/cipher.ts',
+      'server/operator/tls/',
+      'keys/seal/device-main.ts',
+      'keys/pkcs11/',
+      'base/crypto/import-wrapping.ts',
+    ],
+    catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],
+  },
+  {
+    name: 'secret keys are wrapped in keys/engine/, keys/hsm/ and the volume host, for backups in a bucket, for a writer of the journal, and for a day of signatures in server/platform/auth/sigv4/',
+    pattern: /\bcreateSecretKey\b/,
+    allowed: [
+      'keys/engine/',
+      'keys/seal/file/',
+      'keys/hsm/',
+      'server/platform/auth/sigv4/',
+      'keys/pkcs11/xaes.ts',
+      'keys/volume-host/store/cipher.ts',
+      'server/backup/repository/cipher.ts',
+      'server/platform/database/engine-authenticator.ts',
+    ],
+    catches: ['createSecretKey(bytes)'],
+  },
+  {
+    name: 'keys are exported in keys/engine/ and keys/hsm/ only, public ones in one file of base/, those of TLS in server/operator/tls/',
+    pattern: /\.export\(/,
+    allowed: [
+      'keys/engine/',
+      'keys/seal/file/',
+      'keys/hsm/',
+      'keys/algorithms/',
+      'base/crypto/public-key.ts',
+      'server/operator/tls/',
+    ],
+    catches: ['key.export({ format })'],
+  },
+  {
+    name: "key pairs are the only keys from OpenSSL's generator, and only where docs/concepts/cryptographic-design.md says so",
+    pattern:
+      /\b(?:generateKeyPair(?:Sync)?\b(?!\(\{|:)|generateKeySync|generatePrime(?:Sync)?|createECDH|createDiffieHellman|subtle\.(?:generateKey|encapsulate))/,
+    allowed: [
+      'keys/engine/algorithms/ecc/generate.ts',
+      'keys/engine/algorithms/ml-dsa/generate.ts',
+      'keys/engine/algorithms/ml-kem/generate.ts',
+      'keys/engine/algorithms/rsa/key-pair-pool.ts',
+      'keys/hsm/objects/generate.ts',
+      'keys/hsm/certificates.ts',
+      'server/operator/tls/local-authority.ts',
+    ],
+    catches: ["generateKeyPairSync('x25519')", 'promisify(generateKeyPair)', "generateKeySync('aes')"],
+  },
+  {
+    name: 'random values do not come from the Web Crypto API, or from the default source of a library',
+    pattern: /\bgetRandomValues\b|crypto\s*\.\s*random|\bextraEntropy: true|\.(?:keygen|randomSecretKey)\(\)/,
+    allowed: ['base/crypto/age.ts'],
+    catches: ['crypto.getRandomValues(b)', 'crypto.randomUUID()', '{ extraEntropy: true }', 'p256.keygen()'],
+  },
+  {
+    name: 'only the ids of requests and events are generated in advance',
+    pattern: /\bnewUuid\b/,
+    allowed: ['base/crypto/random-uuid.ts', 'server/platform/api/', 'server/platform/audit/event.ts'],
+    catches: ['newUuid()'],
+  },
+  {
+    name: 'every Node process gets the flags of base/processes/hardening.ts',
+    pattern: /[([]process\.execPath,(?! (?:\.\.\.)?hardened\()|^\s*process\.execPath,$|\bfork\b/,
+    // The first keeps its own flags when it replaces itself. The others only name Node's file.
+    allowed: [
+      'base/processes/launch.ts',
+      'base/processes/ruleset.ts',
+      'server/supervisor/api-process-sandbox.ts',
+      'cli/setup/preflight.ts',
+    ],
+    catches: ['spawn(process.execPath, args)', 'return [process.execPath, main]', 'fork(program)'],
+  },
+  {
+    name: 'Math.random is never used',
+    pattern: /\bMath\s*\.\s*random\b/,
+    allowed: [],
+    catches: ['Math.random()'],
+  },
+  {
+    name: 'temporary folders come from base/files/temporary-folder.ts, which finds one under a read-only root',
+    pattern: /\btmpdir\b/,
+    allowed: [],
+    catches: ['tmpdir()'],
+  },
+  {
+    name: 'periodic work uses base/scheduling/repeat.ts',
+    pattern: /\bsetInterval\b/,
+    allowed: ['base/scheduling/repeat.ts'],
+    catches: ['setInterval(work, 1000)', 'import { setInterval as every }'],
+  },
+  {
+    name: 'only base/processes/, server/, keys/seal/, the two hosts and cli/ start processes',
+    pattern: /\b(?:spawn|spawnSync|execFile|execFileSync|execSync|fork)\(/,
+    allowed: [
+      'base/processes/',
+      'server/supervisor/',
+      'server/drill/',
+      'keys/seal/',
+      'keys/hsm-host/',
+      'keys/volume-host/host-process.ts',
+      'cli/',
+    ],
+    catches: ['spawn(process.execPath)', 'fork(path)'],
+  },
+  {
+    name: 'the console is written by cli/ and main.ts only; the rest logs',
+    pattern: /\bconsole\s*\./,
+    allowed: ['cli/', 'main.ts'],
+    catches: ['console.log(x)', 'console.error(x)'],
+  },
+  {
+    name: 'decisions read codes and types, and the text of a message only where it comes from other software or from the HSM protocol',
+    pattern:
+      /(?:[mM]essage|messageOf\(\w+\))\??\.(?:includes|startsWith|endsWith|match|indexOf)\(|\.(?:test|exec)\([\w.]*[mM]essage(?:Of)?\b|\bmessage [!=]== [A-Z]/,
+    allowed: [
+      'keys/hsm/protocol/error-details.ts',
+      // Errors of AWS, of its SDK, and of other S3 stores.
+      'custody/aws/collect/',
+      'cli/commands/migrate/objects/errors.ts',
+      'cli/commands/migrate/sides.ts',
+      // Errors of the PostgreSQL driver.
+      'server/platform/database/postgres/failures.ts',
+      // It removes a caller's ARN from a message, whatever the message says.
+      'server/platform/audit/event.ts',
+    ],
+    catches: [
+      'error.message.includes(x)',
+      'StateMessage?.startsWith(x)',
+      'SKEW.test(error.message)',
+      'message === LOCKED',
+    ],
+  },
+];
+
+const breaches = (rule: Rule): readonly string[] =>
+  sourceFiles()
+    .filter((path) => !rule.allowed.some((prefix) => path.startsWith(`src/${prefix}`)))
+    .flatMap((path) =>
+      codeOnly(read(path))
+        .split('\n')
+        .filter((line) => rule.pattern.test(line))
+        .map((line) => `${path}: ${line.trim()}`),
+    );
+
+for (const rule of rules) {
+  test(rule.name, () => {
+    assert.deepEqual(breaches(rule), []);
+    for (const sample of rule.catches) assert.match(sample, rule.pattern);
+  });
+}
+
+test('node:child_process, node:sqlite and node:worker_threads are imported where they belong', () => {
+  const homes = new Map([
+    [
+      'node:child_process',
+      [
+        'base/processes/',
+        'base/aws/profiles/session.ts',
+        'server/supervisor/',
+        'server/drill/',
+        'keys/seal/',
+        'keys/hsm-host/',
+        'keys/volume-host/host-process.ts',
+        'cli/',
+      ],
+    ],
+    [
+      'node:sqlite',
+      ['base/files/exclusive-file.ts', 'server/platform/database/sqlite/', 'server/key-host/use-record.ts'],
+    ],
+    [
+      'node:worker_threads',
+      [
+        'server/platform/database/sqlite/',
+        'server/platform/audit/',
+        'server/services/s3/content/body-',
+        'server/custody/thread/',
+      ],
+    ],
+  ]);
+  const problems = [...homes].flatMap(([module, folders]) =>
+    sourceFiles()
+      .filter((path) => !folders.some((folder) => path.startsWith(`src/${folder}`)))
+      .filter((path) => read(path).includes(`'${module}'`))
+      .map((path) => `${path} imports ${module}`),
+  );
+  assert.deepEqual(problems, []);
+});
+
+/** Returns what a module can use of OpenSSL's generator through its imports of `node:crypto`. */
+const generatorImportsOf = (text: string): readonly string[] =>
+  [
+    ...withoutComments(text).matchAll(
+      /(import [^;]*? from |(?:import|require|getBuiltinModule)\()'(?:node:)?crypto'/g,
+    ),
+  ].flatMap(([, clause = '']) =>
+    /^import (?:type )?\{/.test(clause)
+      ? (clause.match(/\b(?:random\w*|getRandomValues|generateKey|encapsulate)\b/g) ?? [])
+      : 'the whole module',
+  );
+
+test('random values come from the kernel through base/crypto/random.ts, unless they may repeat', () => {
+  const found = sourceFiles().flatMap((path) =>
+    generatorImportsOf(read(path)).map((name) => `${path}: ${name}`),
+  );
+  assert.deepEqual(found, [
+    // The ids of requests and events.
+    'src/base/crypto/random-uuid.ts: randomFillSync',
+    // Client commands on Windows.
+    'src/base/crypto/random.ts: randomFillSync',
+    // Filler that tests for free disk space.
+    'src/keys/hsm/files/file.ts: randomBytes',
+    // The salts of audit events.
+    'src/server/platform/audit/event-buffers.ts: randomFillSync',
+    // The delay before a retry.
+    'src/server/platform/database/conflict.ts: randomInt',
+  ]);
+  for (const bypass of [
+    "import { hash, randomBytes as bytes } from 'node:crypto';",
+    "import {\n  generateKey,\n} from 'crypto';",
+    "import crypto from 'node:crypto';",
+    "import * as all from 'node:crypto';",
+    "await import('node:crypto');",
+  ])
+    assert.equal(generatorImportsOf(bypass).length, 1, bypass);
+});
+
+test('bin/lockholm starts the program with the hardening flags', () => {
+  assert.ok(read('bin/lockholm').includes(`exec "$node" ${HARDENING_FLAGS.join(' ')} "$main"`));
+});
+
+test('strings and comments are not code', () => {
+  const kept = ['$', '{c.d}'].join('');
+  const text = `const a = 'Math.random()'; // Math.random()\n/* Math.random() */ const b = \`Math.random() ${kept}\`;`;
+  assert.doesNotMatch(codeOnly(text), /Math/);
+  assert.match(codeOnly(text), /c\.d/);
+});

@@ -1,0 +1,152 @@
+/** Which code may import which. ARCHITECTURE.md explains the folders. All paths are relative to src/. */
+
+import { posix } from 'node:path';
+import { services } from '../../src/server/services/index.ts';
+
+/** The seven folders of src/, each with the others that it may import. */
+export const folders: Readonly<Record<string, readonly string[]>> = {
+  base: [],
+  keys: ['base'],
+  policy: ['base'],
+  verify: ['base'],
+  custody: ['base', 'policy'],
+  server: ['base', 'keys', 'policy', 'verify', 'custody'],
+  cli: ['base', 'keys', 'policy', 'verify', 'custody', 'server'],
+};
+
+/**
+ * The layers inside a folder, as path prefixes. Each imports only itself and those before it. A file belongs
+ * to the first layer that matches.
+ */
+const layers: Readonly<Record<string, readonly string[]>> = {
+  'keys/': ['algorithms/', 'pkcs11/', 'engine/', 'hsm/', 'seal/', 'hosts/', 'hsm-host/', 'volume-host/'],
+  'cli/': [
+    'terminal/',
+    'installation/',
+    'program/',
+    'client/',
+    'hsm-client/',
+    'pkcs11-bridge/',
+    'setup/',
+    'off-site-backup/',
+    'commands/',
+  ],
+  'server/': [
+    'platform/database/',
+    'platform/jobs/',
+    'platform/audit/',
+    'platform/auth/',
+    'platform/api/',
+    'platform/bucket/',
+    'platform/service/',
+    'platform/machines/',
+    ...services.map(({ name }) => `services/${name}/`),
+    'services/',
+    'settings/',
+    'history/',
+    'log-tree/',
+    'rotation/',
+    'backup/',
+    'recovery/',
+    'custody/',
+    'scrub/',
+    'orders/',
+    'operator/',
+    'startup/',
+    'sign-in/',
+    'console/',
+    'api-process/',
+    'supervisor/',
+    'key-host/',
+    'drill/',
+  ],
+  'server/custody/': [
+    'records/',
+    'collect/',
+    'text/',
+    'model/',
+    'subjects/',
+    'rate/',
+    'simulate/',
+    'ask/',
+    'rekey/',
+    'theft/',
+    'report/',
+    'html/',
+    'api.ts',
+    'tenant/',
+    'thread/',
+  ],
+  // The last layer is the rest: requests/, and the files that assemble the service.
+  'server/services/s3/': ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''],
+};
+
+/**
+ * Code that handles key material, and the only code that may import it. `open` is its interface for all
+ * others.
+ */
+const closed = [
+  { folder: 'keys/algorithms/', users: ['keys/engine/', 'keys/hsm/'], open: [] },
+  { folder: 'keys/engine/', users: ['keys/seal/file/'], open: ['keys/engine/protocol/'] },
+  { folder: 'keys/hsm/', users: [], open: ['keys/hsm/client/', 'keys/hsm/protocol/'] },
+  {
+    folder: 'keys/seal/file/',
+    users: ['keys/seal/', 'keys/hsm-host/', 'keys/engine/main.ts', 'server/supervisor/'],
+    open: ['keys/seal/file/error.ts'],
+  },
+] as const;
+
+/** An engine reads the root keys in the form in which the seal's code writes them. */
+const isEngineReadingRootKeys = (from: string, to: string): boolean =>
+  from === 'keys/engine/main.ts' && to === 'keys/seal/file/root-keys.ts';
+
+const isInAny = (path: string, prefixes: readonly string[]): boolean =>
+  prefixes.some((prefix) => path.startsWith(prefix));
+
+function breachOfFolders(from: string, to: string): string | undefined {
+  const [own = ''] = from.split('/');
+  const [other = ''] = to.split('/');
+  if (own === other || folders[own]?.includes(other)) return undefined;
+  return `${own}/ may not import ${other}/`;
+}
+
+function breachOfLayers(from: string, to: string): string | undefined {
+  for (const [folder, names] of Object.entries(layers)) {
+    if (!from.startsWith(folder)) continue;
+    const layerOf = (path: string) => names.findIndex((name) => path.startsWith(`${folder}${name}`));
+    if (layerOf(from) === -1) return `the file is in no layer of ${folder}`;
+    if (layerOf(to) > layerOf(from)) return `${names[layerOf(to)]} comes after ${names[layerOf(from)]}`;
+  }
+  return undefined;
+}
+
+function breachOfClosedCode(from: string, to: string): string | undefined {
+  const breached = closed.find(
+    ({ folder, users, open }) =>
+      to.startsWith(folder) && !isInAny(to, open) && !isInAny(from, [folder, ...users]),
+  );
+  return breached && `${breached.folder} handles key material, and is closed to this file`;
+}
+
+function breachOfService(from: string, to: string): string | undefined {
+  const [service] = /^server\/services\/\w+\//.exec(to) ?? [];
+  if (service === undefined || from.startsWith(service) || to === `${service}index.ts`) return undefined;
+  // Commands import the shapes of operator operations directly, because an index loads its whole service.
+  if (from.startsWith('cli/') && to.startsWith(`${service}operator/`)) return undefined;
+  return 'a service is imported only through its index.ts';
+}
+
+/** Returns why the file may not import the specifier, or undefined if it may. */
+export function forbiddenImport(from: string, specifier: string): string | undefined {
+  if (!specifier.startsWith('.')) return undefined;
+  const to = posix.join(posix.dirname(from), specifier);
+  if (to.startsWith('..')) return `${from} imports ${specifier}, which is outside src/`;
+  // The entry point composes the command line and the server.
+  if (from === 'main.ts' || isEngineReadingRootKeys(from, to)) return undefined;
+  const breach =
+    breachOfFolders(from, to) ??
+    breachOfLayers(from, to) ??
+    breachOfClosedCode(from, to) ??
+    breachOfService(from, to);
+  return breach && `${from} imports ${to}: ${breach}`;
+}

@@ -1,0 +1,161 @@
+/** The levels and sentences of answers, on random facts. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { actorsOf, governmentUnder } from '../../../src/custody/actors.ts';
+import { questions } from '../../../src/custody/evaluate-facts.ts';
+import type { Fact, Facts } from '../../../src/custody/facts.ts';
+import {
+  answerParagraphs,
+  compareLevels,
+  failsLimit,
+  isSafe,
+  type Level,
+  levels,
+  parseLevel,
+} from '../../../src/custody/levels.ts';
+import { UNKNOWN_PARTY } from '../../../src/custody/rules/unknown.ts';
+import { verdictsOf } from '../../../src/custody/table.ts';
+import { answerOf } from '../../../src/server/custody/ask/ask.ts';
+import { breachesOf, parseCondition } from '../../../src/server/custody/rate/fail-if.ts';
+import { Ladder } from '../../../src/server/custody/rate/level-rater.ts';
+import { groupOfParty, mainParties } from '../../../src/server/custody/rate/main-parties.ts';
+import { NOW } from '../../custody/arrangement.ts';
+import { positiveFact, randomFacts } from '../../custody/random-facts.ts';
+import { type Random, rounds, seeded } from '../../support/random.ts';
+
+const basis = { basis: 'assumed', because: 'a test' } as const;
+const adding = ({ at, facts }: Facts, more: readonly object[]): Facts => ({
+  at,
+  facts: [...facts, ...more.map((fact) => ({ ...fact, basis }) as Fact)],
+});
+
+function* ladders(random: Random): Generator<{ readonly ladder: Ladder; readonly inUse: Ladder }> {
+  for (let round = 0; round < rounds(60); round++) {
+    const laws = [...'abcde'].flatMap((party) =>
+      random.below(4) === 0 ? [] : { fact: 'law', party, law: random.pick(['US', 'DE', 'EU']) },
+    );
+    const facts = adding(randomFacts(random), laws);
+    const factsInUse = adding(facts, [positiveFact(random), positiveFact(random)]);
+    const subject = { key: 'k' };
+    yield {
+      ladder: new Ladder({ facts, factsInUse }, subject),
+      inUse: new Ladder({ facts: factsInUse }, subject),
+    };
+  }
+}
+
+const everybodyIn = ({ judged }: Ladder) => [...mainParties(judged), ...actorsOf(judged)];
+
+/** Returns the best level that the verdicts of these parties allow, without the code of the ladder. */
+function bestLevel({ judged }: Ladder, parties: readonly string[]): Level {
+  const verdicts = verdictsOf(judged);
+  const all = questions.flatMap((question) => {
+    const { now, fromNextStart = now } = verdicts(
+      { id: '', kind: '', parties, isOperators: false },
+      question,
+    );
+    return [now, fromNextStart].map((verdict) => ({ question, ...verdict }));
+  });
+  const ways = all.flatMap((verdict) => ('ways' in verdict ? verdict.ways : []));
+  if (all.some(({ question, answer }) => question === 'M' && answer === 'alone')) return 'for-ever';
+  if (all.some(({ answer }) => answer === 'alone')) return 'for-now';
+  if (all.some(({ answer }) => answer === 'not known')) return 'not-known';
+  if (ways.some(({ needs }) => needs.some(({ letter }) => letter === '?'))) return 'not-known';
+  return ways.some(({ brings }) => brings !== 'nothing') ? 'only-through' : 'no';
+}
+
+test('a level is never better than its verdicts, and a No stays No if you are ordered or the key is reconnected', () => {
+  const seen = new Set<string>();
+  for (const { ladder, inUse } of ladders(seeded('custody ladder')))
+    for (const actor of everybodyIn(ladder)) {
+      const { level, through } = ladder.place(actor);
+      const isYours = (party: string) =>
+        actor.kind === 'authority' && ladder.judged.parties.owner(party) === 'tenant';
+      const own = actor.parties.filter((party) => !isYours(party));
+      assert.ok(compareLevels(level, bestLevel(ladder, own)) <= 0, `${actor.id}: ${level}`);
+      if (level === 'no') assert.equal(bestLevel(ladder, actor.parties), 'no', actor.id);
+      if (level === 'no' && actor.parties.join() === actor.id)
+        assert.equal(bestLevel(inUse, actor.parties), 'no');
+      seen.add(level).add(through ?? level);
+    }
+  assert.deepEqual(seen, new Set([...levels, 'order', 'reconnect']));
+});
+
+test('the main parties hide nobody who can read, and every answer is well formed', () => {
+  for (const { ladder } of ladders(seeded('custody ladder'))) {
+    const { judged } = ladder;
+    const main = mainParties(judged).filter(({ kind }) => kind !== 'authority');
+    for (const party of judged.everybody) {
+      if (party === UNKNOWN_PARTY || groupOfParty(judged, party) === 'yours') continue;
+      const group = main.find(({ parties }) => parties.includes(party)) ?? assert.fail(party);
+      if (!isSafe(bestLevel(ladder, [party]))) assert.ok(!isSafe(ladder.place(group).level), party);
+    }
+    for (const actor of everybodyIn(ladder)) {
+      const { answer, because, noticed, next } = answerOf(ladder.place(actor), []);
+      const text = answerParagraphs([answer, because, noticed], next, undefined).join(' ');
+      assert.doesNotMatch(text, /undefined| {2}| [.,]/);
+    }
+  }
+});
+
+test('a level is parsed from its name or its words, and Not known fails every check', () => {
+  assert.deepEqual(
+    ['Yes, for ever', 'Yes, for now', 'for-now', 'Yes, permanently', 'Only through you', 'yes', ''].map(
+      parseLevel,
+    ),
+    ['for-ever', 'for-now', 'for-now', 'for-ever', 'only-through', undefined, undefined],
+  );
+  assert.deepEqual(
+    levels.filter((level) => failsLimit(level, 'for-ever')),
+    ['for-ever', 'not-known'],
+  );
+});
+
+/** A key that the party can use through the server. */
+const usableBy = (party: string, from: string) => ({
+  name: party,
+  group: party,
+  judged: { key: 'k' },
+  ...adding({ at: NOW, facts: [] }, [
+    { fact: 'party', party, kind: 'other-account', owner: party },
+    { fact: 'material', key: 'k', material: 'm' },
+    { fact: 'came', material: 'm', from },
+    { fact: 'extractable', process: 'front', material: 'm', answer: 'no' },
+    { fact: 'proc', process: 'front', role: 'front', state: 'run' },
+    { fact: 'reachable', process: 'front' },
+    { fact: 'accepts', process: 'front', credential: 'c', key: 'k', for: 'use' },
+    { fact: 'keeper', party, secret: 'c' },
+  ]),
+});
+const breaches = (condition: string, ...subjects: readonly object[]) =>
+  breachesOf({ subjects, validAt: { time: NOW } } as never, [parseCondition(condition)]).map(
+    ({ subject }) => subject,
+  );
+
+test('a check fails for a party that can use a key and may have it too', () => {
+  assert.deepEqual(breaches('partner for-ever', usableBy('partner', 'inside')), []);
+  assert.deepEqual(breaches('partner for-ever', usableBy('partner', 'outside')), ['partner']);
+});
+
+test('a check counts what any account can do for an account that a subject does not name', () => {
+  const subjects = ['partner', 'any account', 'rival'].map((party) => usableBy(party, 'inside'));
+  assert.deepEqual(breaches('partner for-now', ...subjects), ['partner', 'any account']);
+});
+
+test('a government that can order you only because your law is undeclared leads to declaring it', () => {
+  const yours = [
+    { fact: 'party', party: 'you', kind: 'tenant', owner: 'tenant' },
+    { fact: 'root', party: 'you', host: "operator's host" },
+    { fact: 'tls', process: 'front' },
+  ];
+  const { at, facts } = usableBy('you', 'inside');
+  const next = (...more: readonly object[]) => {
+    const rest = { at, facts: facts.filter(({ fact }) => fact !== 'party') };
+    const ladder = new Ladder({ facts: adding(rest, [...yours, ...more]) }, { key: 'k' });
+    const standing = ladder.place(governmentUnder(ladder.judged, 'US'));
+    assert.equal(standing.through, 'order');
+    return answerOf(standing, []).next;
+  };
+  assert.match(next(), /^Your own jurisdiction is not declared/);
+  assert.match(next({ fact: 'law', party: 'you', law: 'US' }), /^No change would improve this/);
+});
