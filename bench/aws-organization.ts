@@ -58,8 +58,8 @@ try {
   console.log(
     `reading ${accounts.length} accounts with ${resources.length} snapshots took ${seconds.toFixed(1)} s, ${cpu.toFixed(1)} s of CPU, ${mib.toFixed(0)} MiB and ${calls} calls, ${aboutSharing} of them about sharing`,
   );
-  const isRight = resources.length === SNAPSHOTS && gaps.length === 0 && aboutSharing === SNAPSHOTS / 2;
-  if (!isRight || seconds >= 120 || mib >= 600) process.exitCode = 1;
+  const isCorrect = resources.length === SNAPSHOTS && gaps.length === 0 && aboutSharing === SNAPSHOTS / 2;
+  if (!isCorrect || seconds >= 120 || mib >= 600) process.exitCode = 1;
 } finally {
   rmSync(cwd, { recursive: true, force: true });
 }

@@ -4,9 +4,9 @@
  * of the operator's people together, and the government of each jurisdiction.
  */
 
-import type { Judged } from './evaluate-facts.ts';
+import type { Evaluation } from './evaluate-facts.ts';
 import { OPERATOR, partyKinds } from './facts.ts';
-import { declaredLaws, partiesUnderLaw } from './rules/authority.ts';
+import { declaredJurisdictions, partiesUnderJurisdiction } from './rules/authority.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
 
 export interface Actor {
@@ -22,7 +22,7 @@ export interface Actor {
 }
 
 /** The placeholder jurisdiction of parties that have no declared jurisdiction. */
-export const UNDECLARED_LAW = 'undeclared law';
+export const UNDECLARED_JURISDICTION = 'undeclared law';
 
 const AUTHORITY = 'authority:';
 
@@ -30,21 +30,21 @@ const AUTHORITY = 'authority:';
  * Returns the government of a jurisdiction, as an actor that consists of all parties that it can compel. That
  * may include the data's owner.
  */
-export const governmentUnder = ({ world, parties }: Judged, law: string): Actor => ({
+export const governmentUnder = ({ world, parties }: Evaluation, law: string): Actor => ({
   id: AUTHORITY + law,
   kind: 'authority',
-  parties: partiesUnderLaw(world, law).filter((party) => !parties.isSupposed(party)),
+  parties: partiesUnderJurisdiction(world, law).filter((party) => !parties.isSupposed(party)),
   isOperators: false,
 });
 
 /** Returns the jurisdiction in a government's actor ID, or undefined for any other ID. */
-export const lawOfGovernment = (id: string): string | undefined =>
+export const jurisdictionOfGovernment = (id: string): string | undefined =>
   id.startsWith(AUTHORITY) ? id.slice(AUTHORITY.length) : undefined;
 
 /**
  * Returns the operator as a whole, then each party, then the authorities. Actors without parties are omitted.
  */
-export function actorsOf(judged: Judged): readonly Actor[] {
+export function actorsOf(judged: Evaluation): readonly Actor[] {
   const { world, parties, everybody } = judged;
   const named = everybody.filter((party) => party !== UNKNOWN_PARTY);
   const operators = named.filter((party) => parties.owner(party) === OPERATOR);
@@ -63,6 +63,6 @@ export function actorsOf(judged: Judged): readonly Actor[] {
   return [
     { id: 'operator-as-one', kind: 'operator-as-one', parties: operators, isOperators: true },
     ...single,
-    ...[...declaredLaws(world), UNDECLARED_LAW].map((law) => governmentUnder(judged, law)),
+    ...[...declaredJurisdictions(world), UNDECLARED_JURISDICTION].map((law) => governmentUnder(judged, law)),
   ].filter((actor) => actor.parties.length > 0);
 }

@@ -35,7 +35,7 @@ export function withDefaults({ at, facts }: Facts): Facts {
     assumeUsers,
     assumeExtractable,
     assumeOrigins,
-    addSoleKeepers,
+    addSoleHolders,
     assumeWeakPassphrases,
     assumeOpenNetwork,
     assumeOwners,
@@ -144,7 +144,7 @@ function assumeOrigins(facts: readonly Fact[]): readonly Fact[] {
 }
 
 /** A party that has the only external copy of a material (`sole`) also has that secret (`keeper`). */
-const addSoleKeepers = (facts: readonly Fact[]): readonly Fact[] => [
+const addSoleHolders = (facts: readonly Fact[]): readonly Fact[] => [
   ...facts,
   ...factsOfKind(facts, 'sole').map(
     ({ party, material, basis }): Fact => ({ fact: 'keeper', party, secret: material, basis }),

@@ -5,7 +5,7 @@
  */
 import type { NoticedBy } from './answers.ts';
 import { type Coalition, coversAny } from './evaluate/coalition.ts';
-import { goal, type Judged, type Question, type Solution } from './evaluate-facts.ts';
+import { type Evaluation, goal, type Question, type Solution } from './evaluate-facts.ts';
 import { TENANT } from './facts.ts';
 import { KEY_HOST_KEY } from './names.ts';
 import { type Clause, ruleNumbers } from './rules/clause.ts';
@@ -32,7 +32,7 @@ export type DetectionOf = (coalition: Coalition, question: Question) => NoticedB
  * omits all logged actions: a coalition that still succeeds goes unnoticed. The second omits only the actions
  * in logs that the operator cannot alter: a coalition that succeeds then appears only in the operator's log.
  */
-export function createDetection(judged: Judged, { clauses, ways: all }: Solution): DetectionOf {
+export function createDetection(judged: Evaluation, { clauses, ways: all }: Solution): DetectionOf {
   const unlogged = clauses.filter((clause) => !isLogged(clause));
   const independent = independentProcesses(judged);
   const inOperatorsLog = clauses.filter(
@@ -52,7 +52,7 @@ export function createDetection(judged: Judged, { clauses, ways: all }: Solution
  * Returns the processes whose logs only the tenant can alter, because no other party is root or provider of
  * their host.
  */
-function independentProcesses({ world, parties }: Judged): ReadonlySet<string> {
+function independentProcesses({ world, parties }: Evaluation): ReadonlySet<string> {
   const others = [...world.each('root'), ...world.each('provider')]
     .filter(({ party }) => parties.owner(party) !== TENANT && !parties.isSupposed(party))
     .map(({ host }) => host);

@@ -3,7 +3,7 @@
  * a party (a person, company or role), together with the step that would resolve it.
  */
 
-import type { Judged } from './evaluate-facts.ts';
+import type { Evaluation } from './evaluate-facts.ts';
 import type { FactOf } from './facts.ts';
 import { decryptsSubject, exposuresTo } from './kept-secrets.ts';
 import { ANYBODY, encryptedCopyName, LOCKED_COPY, OBJECT_KEY, UNENCRYPTED, VOLUME_KEY } from './names.ts';
@@ -24,7 +24,7 @@ export const ASK_OPERATOR = 'Ask the operator, whose report covers all accounts.
  * doubt exists whenever a verdict for that group is `not known`.
  */
 export function doubtOf(
-  judged: Judged,
+  judged: Evaluation,
   parties: readonly string[],
 ): (Doubt & { readonly party: string }) | undefined {
   const { world, materials } = judged;

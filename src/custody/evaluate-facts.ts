@@ -20,7 +20,7 @@ import { Classes } from './evaluate/coalition.ts';
 import { leastFixpoint, type Ways } from './evaluate/fixpoint.ts';
 import { CLEAR, type Facts } from './facts.ts';
 import { Parties, signatures } from './parties.ts';
-import { type Atom, type Clause, has, pass, use, World } from './rules/clause.ts';
+import { type Atom, type Clause, FactIndex, has, pass, use } from './rules/clause.ts';
 import { stillStored } from './rules/has.ts';
 import { materialsOfKey, materialsOfObject } from './rules/objects.ts';
 import { clausesFromNextStart, clausesNow } from './rules/rules.ts';
@@ -46,9 +46,9 @@ export interface Solution {
 }
 
 /** The result of evaluating the rules for one subject. table.ts derives the verdicts from it. */
-export interface Judged {
+export interface Evaluation {
   readonly subject: Subject;
-  readonly world: World;
+  readonly world: FactIndex;
   readonly parties: Parties;
   readonly classes: Classes;
   readonly everybody: readonly string[];
@@ -72,14 +72,14 @@ export const goal = (question: Question): Atom => `goal(${question})` as Atom;
  *
  * @throws TooManyWays if a conclusion has too many minimal coalitions to list.
  */
-export function judge(given: Facts, subject: Subject): Judged {
+export function judge(given: Facts, subject: Subject): Evaluation {
   const { at, facts } = withDefaults(given);
-  const unfiltered = new World({ at, facts });
+  const unfiltered = new FactIndex({ at, facts });
   const materials = materialsOf(unfiltered, subject);
   const keys = keysOf(unfiltered, subject, materials);
   // Only an object's own material can decrypt it, so ignore the other materials of its key.
   const relevant = facts.filter((fact) => fact.fact !== 'material' || materials.includes(fact.material));
-  const world = new World({ at, facts: relevant });
+  const world = new FactIndex({ at, facts: relevant });
   const everybody = [...partiesIn(relevant), UNKNOWN_PARTY];
   const classes = new Classes(signatures(relevant, everybody));
   const locked = stillStored(world).flatMap(({ place, under }) => (under === CLEAR ? [] : [place]));
@@ -120,14 +120,14 @@ function firstOfEachKind(places: readonly string[], facts: Facts['facts']): read
   return [...kinds.values()].flatMap((same) => same.slice(0, 1));
 }
 
-const canChangeAtNextStart = (world: World): boolean =>
+const canChangeAtNextStart = (world: FactIndex): boolean =>
   world.each('chooses').length > 0 || world.each('unlocks').length > 0;
 
 /** Returns the ids of the key materials that protect a subject. */
-export const materialsOf = (world: World, subject: Subject): readonly string[] =>
+export const materialsOf = (world: FactIndex, subject: Subject): readonly string[] =>
   'key' in subject ? materialsOfKey(world, subject.key) : materialsOfObject(world, subject.object);
 
-const keysOf = (world: World, subject: Subject, materials: readonly string[]): readonly string[] =>
+const keysOf = (world: FactIndex, subject: Subject, materials: readonly string[]): readonly string[] =>
   'key' in subject
     ? [subject.key]
     : [

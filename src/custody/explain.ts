@@ -4,7 +4,7 @@
  */
 import type { Actor } from './actors.ts';
 import type { Coalition } from './evaluate/coalition.ts';
-import { goal, type Judged, type Question } from './evaluate-facts.ts';
+import { type Evaluation, goal, type Question } from './evaluate-facts.ts';
 import type { Fact } from './facts.ts';
 import { type Atom, type Clause, member } from './rules/clause.ts';
 import { type NeededParties, opening } from './rules/verdict.ts';
@@ -31,7 +31,7 @@ export interface Path {
 
 /** Returns one path for each minimal set of helpers, or none if no known party has access. */
 export function explain(
-  judged: Judged,
+  judged: Evaluation,
   actor: Actor,
   question: Question,
   from: 'now' | 'nextStart' = 'now',
@@ -48,7 +48,7 @@ export function explain(
   });
 }
 
-function membersOf({ classes }: Judged, others: Coalition, actor: Actor): readonly string[] {
+function membersOf({ classes }: Evaluation, others: Coalition, actor: Actor): readonly string[] {
   return others.flatMap((count, index) =>
     classes
       .members(index)

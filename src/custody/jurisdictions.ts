@@ -12,7 +12,7 @@ export type Law = string & { readonly [brand]: 'Law' };
 
 const codes = (text: string) => text.split(/\s+/) as Law[];
 
-export const allLaws: readonly Law[] = codes(`EU EEA
+export const allJurisdictions: readonly Law[] = codes(`EU EEA
   AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW BY BZ
   CA CC CD CF CG CH CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM DO DZ EC EE EG EH ER ES ET FI FJ FK FM FO FR
   GA GB GD GE GF GG GH GI GL GM GN GP GQ GR GS GT GU GW GY HK HM HN HR HT HU ID IE IL IM IN IO IQ IR IS IT JE JM JO JP
@@ -86,7 +86,7 @@ export function lawName(law: Law): string {
 }
 
 /** Returns an adjective such as `German` or `US`, or undefined if `words` has none for the jurisdiction. */
-export const lawAdjective = (law: Law): string | undefined => words[law]?.[0];
+export const jurisdictionAdjective = (law: Law): string | undefined => words[law]?.[0];
 
 const namesOf = (law: Law): readonly string[] => [lawName(law), ...(words[law] ?? [])];
 
@@ -99,25 +99,25 @@ const normalize = (name: string): string =>
     .replaceAll('&', 'and')
     .replaceAll(/[\p{M}\p{P}\s]/gu, '');
 
-const byCode: ReadonlyMap<string, Law> = new Map(allLaws.map((law) => [law, law]));
+const byCode: ReadonlyMap<string, Law> = new Map(allJurisdictions.map((law) => [law, law]));
 let byName: ReadonlyMap<string, Law> | undefined;
 
 /**
  * Parses a jurisdiction's code, English name or common alias, ignoring case. Returns undefined for other
  * text.
  */
-export function parseLaw(text: string): Law | undefined {
+export function parseJurisdiction(text: string): Law | undefined {
   // Remove only dots, so that `n/a` is not parsed as Namibia's code.
   const law = byCode.get(text.trim().replaceAll('.', '').toUpperCase());
   if (law !== undefined) return law;
-  byName ??= new Map(allLaws.flatMap((law) => namesOf(law).map((name) => [normalize(name), law])));
+  byName ??= new Map(allJurisdictions.flatMap((law) => namesOf(law).map((name) => [normalize(name), law])));
   return byName.get(normalize(text));
 }
 
-/** Returns the reason why `parseLaw` refuses a text, with a suggestion if a name is similar. */
-export function unknownLaw(text: string): string {
+/** Returns the reason why `parseJurisdiction` refuses a text, with a suggestion if a name is similar. */
+export function unknownJurisdiction(text: string): string {
   // Suggest nothing for short texts, because any of them is within two edits of some name.
-  const hint = text.length < 4 ? '' : didYouMean(text, allLaws.flatMap(namesOf));
+  const hint = text.length < 4 ? '' : didYouMean(text, allJurisdictions.flatMap(namesOf));
   return `${JSON.stringify(text)} is not a country, the EU or the EEA${hint}`;
 }
 
@@ -128,7 +128,8 @@ const contains = (whole: Law, part: Law): boolean =>
  * Whether either jurisdiction contains the other, so that an order from one may apply to a party in the
  * other.
  */
-export const lawsOverlap = (one: Law, other: Law): boolean => contains(one, other) || contains(other, one);
+export const jurisdictionsOverlap = (one: Law, other: Law): boolean =>
+  contains(one, other) || contains(other, one);
 
 /** The value that is declared as the hosting provider of a machine that the operator owns. */
 export const OWN_HARDWARE = 'nobody';

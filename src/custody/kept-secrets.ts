@@ -7,22 +7,22 @@
 
 import type { Actor } from './actors.ts';
 import { coversAny } from './evaluate/coalition.ts';
-import { goal, type Judged, type Question } from './evaluate-facts.ts';
+import { type Evaluation, goal, type Question } from './evaluate-facts.ts';
 import type { FactOf } from './facts.ts';
 import { encryptedCopyName, LOCKED_COPY, OBJECT_KEY, SEAL, VOLUME_KEY } from './names.ts';
 import { has, reach } from './rules/clause.ts';
 
 /** Returns the `ever` facts of these parties: the periods in which they could have copied a secret. */
-export const exposuresTo = ({ world }: Judged, parties: readonly string[]): readonly FactOf<'ever'>[] =>
+export const exposuresTo = ({ world }: Evaluation, parties: readonly string[]): readonly FactOf<'ever'>[] =>
   world.each('ever').filter(({ party }) => parties.includes(party));
 
 /** Whether the secret decrypts the subject's data without any other secret. */
-export const decryptsSubject = ({ materials }: Judged, secret: string): boolean =>
+export const decryptsSubject = ({ materials }: Evaluation, secret: string): boolean =>
   secret === OBJECT_KEY || secret === VOLUME_KEY || materials.includes(secret);
 
 /** Returns a check of whether an actor could succeed alone with the secrets that it may have kept. */
-export function createKeptSecretsCheck(judged: Judged): (actor: Actor, question: Question) => boolean {
-  const solved = new Map<string, ReturnType<Judged['solve']>>();
+export function createKeptSecretsCheck(judged: Evaluation): (actor: Actor, question: Question) => boolean {
+  const solved = new Map<string, ReturnType<Evaluation['solve']>>();
   return ({ parties }, question) => {
     const kept = [...new Set(exposuresTo(judged, parties).map(({ material }) => material))].sort();
     if (kept.length === 0 || question === 'P') return false;
@@ -35,7 +35,7 @@ export function createKeptSecretsCheck(judged: Judged): (actor: Actor, question:
 }
 
 /** Solves the rules as if every party had these secrets, and could use them at every process. */
-function solveWith({ world, materials, now, solve }: Judged, kept: readonly string[]) {
+function solveWith({ world, materials, now, solve }: Evaluation, kept: readonly string[]) {
   const locked = kept.filter((secret) => secret.startsWith(LOCKED_COPY));
   // An encrypted copy of HSM files is not a credential, so it is no reason to assume access to a process.
   const reached = locked.length < kept.length ? world.each('proc') : [];

@@ -53,7 +53,7 @@ export const levelStyles: Readonly<Record<Level, LevelStyle>> = {
  * Returns the words of a level. `whom` names the parties that are needed, and matters only for "Only
  * through".
  */
-export const levelWords = (level: Level, whom = 'you'): string =>
+export const levelText = (level: Level, whom = 'you'): string =>
   level === 'only-through' ? `${levelStyles[level].words} ${whom}` : levelStyles[level].words;
 
 /** Returns a negative number if `a` is worse than `b`, so that sorting puts the worst level first. */
@@ -103,7 +103,7 @@ export const levelOf = ({ M, U, P }: Verdicts): Level =>
 export function parseLevel(text: string): Level | undefined {
   const simplify = (words: string) => words.toLowerCase().replaceAll(/[^a-z]/g, '');
   return levels.find((level) =>
-    [level, levelStyles[level].words, levelWords(level), ...(isYes(level) ? [`Yes, ${level}`] : [])]
+    [level, levelStyles[level].words, levelText(level), ...(isYes(level) ? [`Yes, ${level}`] : [])]
       .map(simplify)
       .includes(simplify(text)),
   );
@@ -177,13 +177,13 @@ export const terms: readonly (readonly [term: string, meaning: string])[] = [
 ];
 
 /** A heading in the comparison, which groups the encryption options by where the key is. */
-export interface WayGroup {
+export interface OptionGroup {
   readonly title: string;
   readonly note: string;
 }
 
 /** The headings of the comparison, each under the ID of the first option in its group. */
-export const wayGroups: Readonly<Partial<Record<WayId, WayGroup>>> = {
+export const optionGroups: Readonly<Partial<Record<WayId, OptionGroup>>> = {
   'default-key': {
     title: 'The key is in KMS',
     note: 'A key that is exported from CloudHSM becomes an ordinary KMS key, on AWS and in Lockholm.',
@@ -205,7 +205,7 @@ export const wayGroups: Readonly<Partial<Record<WayId, WayGroup>>> = {
  */
 export function rowSpanOf(ways: readonly EncryptionWay[], row: number, column: number): number {
   const texts = ways.map(({ Ratings }) => `${Ratings[column]?.Answer}: ${Ratings[column]?.How}`);
-  const startsBlock = ways.map(({ Id }, index) => Id in wayGroups || texts[index] !== texts[index - 1]);
+  const startsBlock = ways.map(({ Id }, index) => Id in optionGroups || texts[index] !== texts[index - 1]);
   if (!startsBlock[row]) return 0;
   const end = startsBlock.indexOf(true, row + 1);
   return (end === -1 ? ways.length : end) - row;

@@ -7,7 +7,7 @@
 import { OPERATOR, partyKinds } from './facts.ts';
 
 /** The API process. */
-export const FRONT = 'front';
+export const API_PROCESS = 'front';
 export const ENGINE = 'engine';
 export const VOLUME_HOST = 'volume-host';
 /** The name of the volume host's process on a machine. `volumesName` names its files. */
@@ -21,7 +21,7 @@ export const OBJECT_BUCKET = 'object-bucket';
 /** The backup ID of the folder `replaced`, in which `lockholm recover` leaves the previous data. */
 export const REPLACED_DATA = 'replaced';
 /** The backup ID under which reports list the off-site backup. */
-export const PULLED_COPY = 'pulled';
+export const OFF_SITE_BACKUP = 'pulled';
 /** PostgreSQL, with its log, replicas and backups. */
 export const DATABASE = 'database';
 export const DATA_FOLDER = 'data-folder';
@@ -94,7 +94,7 @@ export const XKS_PROVIDER = 'xks-provider';
 /** The `cause` of an `unproven` fact about a provider that has used a key through an XKS proxy. */
 export const XKS_CAUSE = 'xks-use';
 /** Returns the `party` fact for an external principal that is not declared. */
-export const outsiderParty = (party: string) =>
+export const externalParty = (party: string) =>
   ({ fact: 'party', party, kind: party === XKS_PROVIDER ? party : 'other-account', owner: party }) as const;
 /**
  * Returns the name of an account's SSE-S3 root key. `root` is the ID of a root key that a seal rotation

@@ -5,7 +5,7 @@
 
 import { type Fact, type FactOf, OPERATOR, TENANT, vocabulary } from './facts.ts';
 import { isApprovable } from './names.ts';
-import type { World } from './rules/clause.ts';
+import type { FactIndex } from './rules/clause.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
 
 /**
@@ -22,10 +22,10 @@ export type Letter = 'O' | 'K' | 'H' | 'X' | 'T' | '?';
 
 /** Looks up the kind, the owner and the verdict letter of a party. */
 export class Parties {
-  readonly #world: World;
+  readonly #world: FactIndex;
   readonly #facts: ReadonlyMap<string, FactOf<'party'>>;
 
-  constructor(world: World) {
+  constructor(world: FactIndex) {
     this.#world = world;
     this.#facts = new Map(world.each('party').map((fact) => [fact.party, fact]));
   }

@@ -4,21 +4,21 @@
  */
 
 import type { SetUp } from '../base/aws/shapes/lockholm.ts';
-import { type Law, lawAdjective, lawName } from './jurisdictions.ts';
+import { jurisdictionAdjective, type Law, lawName } from './jurisdictions.ts';
 
-const lawWords = (law: Law): string => {
-  const adjective = lawAdjective(law);
+const jurisdictionText = (law: Law): string => {
+  const adjective = jurisdictionAdjective(law);
   return adjective === undefined ? `the law of ${lawName(law)}` : `${adjective} law`;
 };
 
-export const lawsWords = (all: readonly string[]): string =>
-  all.map((law) => lawWords(law as Law)).join(' and ') || 'any jurisdiction (not declared)';
+export const jurisdictionListText = (all: readonly string[]): string =>
+  all.map((law) => jurisdictionText(law as Law)).join(' and ') || 'any jurisdiction (not declared)';
 
 /**
  * Returns the jurisdictions of the operating and hosting companies. The result is empty if any of them has no
  * declared jurisdiction.
  */
-export function providerLaws({ RunBy, Machine, OperatorLaws, HostLaws }: SetUp): readonly string[] {
+export function providerJurisdictions({ RunBy, Machine, OperatorLaws, HostLaws }: SetUp): readonly string[] {
   const lists = [
     ...(RunBy === 'provider' ? [OperatorLaws] : []),
     ...(Machine === 'rented' ? [HostLaws] : []),
@@ -37,11 +37,11 @@ export const isUndeclared = ({ RunBy, Machine, OperatorLaws }: SetUp): boolean =
 export const isOnYourMachine = ({ RunBy, Machine }: SetUp): boolean => RunBy === 'you' && Machine === 'own';
 
 /** Describes the deployment. Anything that is not declared is marked as an assumption. */
-export function setUpWords(setUp: SetUp): string {
+export function setUpText(setUp: SetUp): string {
   const { RunBy, Machine, Host, YourLaws } = setUp;
   const under = (who: string, laws: readonly string[]) =>
     laws.length > 0
-      ? `${who} under ${lawsWords(laws)}.`
+      ? `${who} under ${jurisdictionListText(laws)}.`
       : `${who} assumed to be subject to every jurisdiction.`;
   const runner = RunBy === 'you' ? 'You run this server' : 'A provider runs this server';
   const machine = {
@@ -51,7 +51,7 @@ export function setUpWords(setUp: SetUp): string {
   }[Machine];
   if (isUndeclared(setUp))
     return `This server is assumed to be run by a provider that is subject to every jurisdiction. ${under('You are', YourLaws)}`;
-  const provider = hasProvider(setUp) ? [under('The provider is', providerLaws(setUp))] : [];
+  const provider = hasProvider(setUp) ? [under('The provider is', providerJurisdictions(setUp))] : [];
   return [`${runner}${machine}.`, ...provider, under('You are', YourLaws)].join(' ');
 }
 

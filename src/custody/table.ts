@@ -11,8 +11,8 @@ import { createDetection, type DetectionOf } from './detection.ts';
 import type { Coalition } from './evaluate/coalition.ts';
 import type { Ways } from './evaluate/fixpoint.ts';
 import {
+  type Evaluation,
   goal,
-  type Judged,
   materialsOf,
   type Question,
   type Solution,
@@ -20,7 +20,7 @@ import {
 } from './evaluate-facts.ts';
 import type { FactOf, Facts } from './facts.ts';
 import { createKeptSecretsCheck } from './kept-secrets.ts';
-import { has, World } from './rules/clause.ts';
+import { FactIndex, has } from './rules/clause.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';
 import { doubtAbout, isDestroyedEverywhere } from './rules/unknown.ts';
 import { findNeededParties, type NeededParties } from './rules/verdict.ts';
@@ -33,12 +33,12 @@ export interface Cell {
 
 /** Returns the parties that could ever have copied the subject's material, with the periods. */
 export function exposuresOfSubject(facts: Facts, subject: Subject): readonly FactOf<'ever'>[] {
-  const world = new World(facts);
+  const world = new FactIndex(facts);
   return exposuresOfMaterials(world, materialsOf(world, subject));
 }
 
 /** Returns a function that computes the cell for an actor and a question. */
-export function verdictsOf(judged: Judged): (actor: Actor, question: Question) => Cell {
+export function verdictsOf(judged: Evaluation): (actor: Actor, question: Question) => Cell {
   const mayHaveKept = createKeptSecretsCheck(judged);
   const now = verdictsFrom(judged, judged.now, mayHaveKept);
   const next = judged.nextStart === judged.now ? now : verdictsFrom(judged, judged.nextStart, mayHaveKept);
@@ -52,7 +52,7 @@ export function verdictsOf(judged: Judged): (actor: Actor, question: Question) =
 }
 
 function verdictsFrom(
-  judged: Judged,
+  judged: Evaluation,
   solution: Solution,
   mayHaveKept: (actor: Actor, question: Question) => boolean,
 ): (actor: Actor, question: Question) => Verdict {
@@ -79,7 +79,7 @@ function verdictsFrom(
 
 /** Returns the minimal sets of helpers that an actor needs (rule 23). */
 export function partiesNeededBy(
-  judged: Judged,
+  judged: Evaluation,
   ways: Ways,
   actor: Actor,
   question: Question,
@@ -97,7 +97,7 @@ export function partiesNeededBy(
 }
 
 const toWay =
-  (judged: Judged, actor: Actor, coalition: Coalition, question: Question, detect: DetectionOf) =>
+  (judged: Evaluation, actor: Actor, coalition: Coalition, question: Question, detect: DetectionOf) =>
   ({ others, brings, place }: NeededParties): Way => {
     const needs = others.flatMap((count, index) =>
       count === 0 ? [] : [needOf(judged, actor, count, index)],
@@ -114,7 +114,7 @@ const toWay =
 
 const sumOf = (a: Coalition, b: Coalition): Coalition => a.map((count, index) => count + (b[index] ?? 0));
 
-function needOf({ classes, parties }: Judged, actor: Actor, count: number, index: number): Need {
+function needOf({ classes, parties }: Evaluation, actor: Actor, count: number, index: number): Need {
   const of = classes.members(index).filter((party) => !actor.parties.includes(party));
   const [first = ''] = of;
   return { letter: parties.letter(first), count, of };
@@ -122,7 +122,7 @@ function needOf({ classes, parties }: Judged, actor: Actor, count: number, index
 
 /** Returns the approvals that the actor lacks, if it and its helpers form a quorum that may approve a use. */
 function approvalsOf(
-  { world }: Judged,
+  { world }: Evaluation,
   actor: Actor,
   needs: readonly Need[],
   question: Question,

@@ -45,7 +45,7 @@ async function check(files: Files, unit?: string, state: 'host' | 'sealed' | 'st
     mkdirSync(dirname(join(cwd, name)), { recursive: true });
     writeFileSync(join(cwd, name), text);
   }
-  const checkup = await examine(
+  const doctorContext = await examine(
     { data: cwd },
     {
       settings: (flags) => loadSettings({ flags, env: {}, cwd }),
@@ -57,7 +57,7 @@ async function check(files: Files, unit?: string, state: 'host' | 'sealed' | 'st
   if (state === 'host') closing.defer(await serveMachineSocket(cwd, () => machineState('', [])));
   const kind = state === 'host' ? 'volume-host' : undefined;
   const outage = { reason: '', isRunning: state !== 'stopped' };
-  return await checkSwap({ ...checkup, kind, outage, manager: [], query: () => unit }, cwd);
+  return await checkSwap({ ...doctorContext, kind, outage, manager: [], query: () => unit }, cwd);
 }
 
 const onMapper = (files: Files): Files => ({ ...swaps('/dev/dm-1 partition'), ...files });

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { registerSet } from '../../src/cli/commands/admin/set.ts';
-import { type Checkup, examine } from '../../src/cli/commands/doctor/check.ts';
+import { type DoctorContext, examine } from '../../src/cli/commands/doctor/check.ts';
 import { runChecks } from '../../src/cli/commands/doctor/index.ts';
 import type { Status } from '../../src/server/operator/operations/get-status.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
@@ -22,7 +22,7 @@ async function setUp(t: TestContext, present: string, saved = present) {
   writeFileSync(join(cwd, 'safe/seal'), '');
   writeFileSync(config, `recovery-folder: safe\n${present}\n`);
   writeFileSync(join(cwd, 'safe/lockholm.yaml'), `recovery-folder: safe\n${saved}\n`);
-  const checkup = await examine(
+  const doctorContext = await examine(
     { config },
     {
       settings: (flags) => loadSettings({ flags, env: {}, cwd }),
@@ -32,7 +32,11 @@ async function setUp(t: TestContext, present: string, saved = present) {
   );
   /** Returns the levels of one check. The others may fail for lack of a whole status. */
   async function levels(check: string, status?: Partial<Status>, accepted: readonly string[] = []) {
-    const running: Checkup = { ...checkup, query: () => undefined, status: status as Status | undefined };
+    const running: DoctorContext = {
+      ...doctorContext,
+      query: () => undefined,
+      status: status as Status | undefined,
+    };
     const found = await runChecks(running, accepted);
     return found.flatMap(({ Check, Level }) => (Check === check ? Level : [])).join(' ');
   }

@@ -116,10 +116,10 @@ test('a running server gets sign-in without a restart, and no role is overwritte
   const role = 'arn:aws:iam::000000000000:role/administrators';
   await lockholm(['policy', 'remove-statement', role, '0', '1', '--config', server.config], { env });
   const [, printed = ''] = (await doctor()) ?? assert.fail('doctor passes, although no one can sign in');
-  const mend = `${printed.replace('GROUP', 'staff').replace('PROFILE', 'default')} --sign-in-operator us`;
-  const mended = await lockholm(mend.split(' '), { env });
-  assert.match(mended.stderr, /add --replace-trust yes/);
-  const replaced = await lockholm(`${mend} --replace-trust yes`.split(' '), { env });
+  const repair = `${printed.replace('GROUP', 'staff').replace('PROFILE', 'default')} --sign-in-operator us`;
+  const repaired = await lockholm(repair.split(' '), { env });
+  assert.match(repaired.stderr, /add --replace-trust yes/);
+  const replaced = await lockholm(`${repair} --replace-trust yes`.split(' '), { env });
   assert.equal(replaced.code, 0, replaced.stderr);
   assert.match(await signIn(url, server, '000000000000', { groups: ['staff'] }), /assumed-role/);
 });

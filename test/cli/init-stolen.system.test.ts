@@ -34,7 +34,7 @@ import {
   S3Client,
   S3ServiceException,
 } from '@aws-sdk/client-s3';
-import { askServer, callOperator } from '../../src/cli/client/operator-client.ts';
+import { callOperator, callOperatorIfRunning } from '../../src/cli/client/operator-client.ts';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import {
   type AwsCredentials,
@@ -88,7 +88,7 @@ const start = () =>
   );
 
 async function stop(): Promise<void> {
-  const status = await askServer(data, 'GetStatus', {});
+  const status = await callOperatorIfRunning(data, 'GetStatus', {});
   if (status === undefined) return;
   process.kill(status.ProcessId);
   const isAlive = () => /\) [^Z]/.test(readFileSync(`/proc/${status.ProcessId}/stat`, 'utf8'));

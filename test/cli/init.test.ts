@@ -27,7 +27,7 @@ import type { Command } from 'commander';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { createFileDurably } from '../../src/base/files/durable-file.ts';
 import { registerSet } from '../../src/cli/commands/admin/set.ts';
-import { type Checkup, examine } from '../../src/cli/commands/doctor/check.ts';
+import { type DoctorContext, examine } from '../../src/cli/commands/doctor/check.ts';
 import { runChecks } from '../../src/cli/commands/doctor/index.ts';
 import { registerInit } from '../../src/cli/commands/init/index.ts';
 import { filesBeside } from '../../src/cli/installation/layout.ts';
@@ -300,10 +300,10 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
 
   async function problems(
     flags: Record<string, string> = {},
-    query: Checkup['query'] = () => undefined,
+    query: DoctorContext['query'] = () => undefined,
     accepted: readonly string[] = [],
   ) {
-    const checkup = await examine(
+    const doctorContext = await examine(
       { config, ...flags },
       {
         settings: (given) => loadSettings({ flags: given, env: {}, cwd }),
@@ -311,7 +311,7 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
         describeSeal: async (settings) => new ServerSeal(settings.seal, () => settings).describe(),
       },
     );
-    const found = (await runChecks({ ...checkup, query }, accepted)).filter(
+    const found = (await runChecks({ ...doctorContext, query }, accepted)).filter(
       ({ Level }) => Level === 'problem',
     );
     assert.ok(found.every(({ Command }) => Command));

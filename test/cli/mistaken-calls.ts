@@ -1,5 +1,5 @@
 import { writeRequest } from '../../src/cli/client/approval-request.ts';
-import { askServer, callOperator } from '../../src/cli/client/operator-client.ts';
+import { callOperator, callOperatorIfRunning } from '../../src/cli/client/operator-client.ts';
 
 export async function mistakenCalls(data: string, name: string | undefined): Promise<void> {
   const AccountId = '111122223333';
@@ -33,5 +33,5 @@ export async function mistakenCalls(data: string, name: string | undefined): Pro
   // @ts-expect-error The unknown member is in an item of a list.
   await writeRequest(data, 'AddSealSlot', { Kind: 'quorum', Custodians: [{ ...custodian, ...input }] }, {});
   // @ts-expect-error The operation is misspelt.
-  await askServer(data, 'ListAcounts', {});
+  await callOperatorIfRunning(data, 'ListAcounts', {});
 }

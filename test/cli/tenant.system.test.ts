@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { STS } from '@aws-sdk/client-sts';
 import * as model from '../../src/base/aws/shapes/lockholm.ts';
-import { crossesNetworkInClear } from '../../src/base/net/loopback.ts';
+import { crossesNetworkInPlaintext } from '../../src/base/net/loopback.ts';
 import { verifierKey } from '../../src/base/tlog/note.ts';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
@@ -75,7 +75,7 @@ test('joining warns of missing TLS only if the server is on another machine', as
   assert.doesNotMatch(stderr, /no TLS/);
   const urls = ['http://[::1]:1', 'http://localhost', 'https://keys.example', 'http://127.0.0.1.example'];
   assert.deepEqual(
-    urls.filter((url) => crossesNetworkInClear(new URL(url))),
+    urls.filter((url) => crossesNetworkInPlaintext(new URL(url))),
     ['http://127.0.0.1.example'],
   );
 });

@@ -113,7 +113,7 @@ const people = (a: Arrangement): readonly FactWithoutBasis[] => [
   party('thief-of-disk', 'thief-of-disk', 'nobody'),
   party('thief-of-backup', 'thief-of-backup', 'nobody'),
   party('tenant', 'tenant', TENANT),
-  ...(a.seal === 'tenant' ? [] : sealKeepers(a).map((name) => party(name, 'keeper', OPERATOR))),
+  ...(a.seal === 'tenant' ? [] : sealHolders(a).map((name) => party(name, 'keeper', OPERATOR))),
   ...(a.staff === 'approved' ? [] : [keeper('staff', 'credential')]),
   ...(a.staff === 'user' ? asServersUser(a) : []),
 ];
@@ -126,7 +126,7 @@ const asServersUser = (a: Arrangement): readonly FactWithoutBasis[] => [
   { fact: 'net', party: 'staff', process: 'hsm' },
 ];
 
-const sealKeepers = (a: Arrangement): readonly string[] =>
+const sealHolders = (a: Arrangement): readonly string[] =>
   a.seal === 'quorum' ? ['keeper-1', 'keeper-2', 'keeper-3'] : ['keeper'];
 
 const machine = (a: Arrangement): readonly FactWithoutBasis[] => {
@@ -186,7 +186,7 @@ function sealOf(a: Arrangement): readonly FactWithoutBasis[] {
     case 'quorum':
       return [
         { fact: 'quorum', secret: 'seal', k: 2 },
-        ...sealKeepers(a).map((name): FactWithoutBasis => ({ fact: 'share', party: name, secret: 'seal' })),
+        ...sealHolders(a).map((name): FactWithoutBasis => ({ fact: 'share', party: name, secret: 'seal' })),
       ];
     case 'tenant':
       return [keeper('tenant', 'seal')];

@@ -28,7 +28,7 @@ const bystanders = ['keeper', ...custodians];
 const operators = ['operator-as-one', 'root'];
 const thieves = ['thief-of-disk', 'thief-of-backup'];
 
-const operatorsLaw = also(
+const operatorsJurisdiction = also(
   arrange({}),
   ...['staff', 'service-account', 'root', 'keeper', ...custodians].map((party) => law(party, 'us')),
   law('tenant', 'de'),
@@ -158,8 +158,8 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
   ],
   [
     'law',
-    operatorsLaw,
-    also(operatorsLaw, law('root', 'de')),
+    operatorsJurisdiction,
+    also(operatorsJurisdiction, law('root', 'de')),
     { 'authority:DE M': ['O.', 'alone'], 'authority:DE P': ['O.', 'alone'] },
   ],
   [

@@ -5,7 +5,7 @@ import type { Need } from '../../src/custody/answers.ts';
 import { recorded, withBasis } from '../../src/custody/basis.ts';
 import { withDefaults } from '../../src/custody/defaults.ts';
 import { doubtOf } from '../../src/custody/doubts.ts';
-import { type Judged, judge, type Question, questions } from '../../src/custody/evaluate-facts.ts';
+import { type Evaluation, judge, type Question, questions } from '../../src/custody/evaluate-facts.ts';
 import { explain, type Step } from '../../src/custody/explain.ts';
 import type { Fact, Facts } from '../../src/custody/facts.ts';
 import { UNKNOWN_PARTY } from '../../src/custody/rules/unknown.ts';
@@ -19,7 +19,7 @@ const goals: Readonly<Record<Question, string>> = { M: 'has m', U: 'use k', P: '
 const subject = { key: 'k' };
 
 /** A verdict as sets of names, interchangeable parties spelt out. */
-function setsOf(judged: Judged, actor: Actor, question: Question): readonly string[] {
+function setsOf(judged: Evaluation, actor: Actor, question: Question): readonly string[] {
   const { now } = verdictsOf(judged)(actor, question);
   if (now.answer === 'nobody on record') return [];
   if (now.answer === 'not known') return [UNKNOWN_PARTY];

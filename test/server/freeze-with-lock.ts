@@ -2,9 +2,9 @@
  * Preloaded into the supervisor, it freezes the first front once that has the rotation's lock. FROZEN_MARK is
  * a new file.
  */
-import { preloadIntoFront } from '../support/preload.ts';
+import { preloadIntoApiProcess } from '../support/preload.ts';
 
-preloadIntoFront(`
+preloadIntoApiProcess(`
   import { existsSync, writeFileSync } from 'node:fs';
   import { Socket } from 'node:net';
   const mark = ${JSON.stringify(process.env.FROZEN_MARK)};

@@ -2,9 +2,9 @@
  * Preloaded into the supervisor, it makes the front answer SIGUSR2 by logging how many bucket keys it can
  * still reach.
  */
-import { preloadIntoFront } from '../support/preload.ts';
+import { preloadIntoApiProcess } from '../support/preload.ts';
 
-preloadIntoFront(`
+preloadIntoApiProcess(`
   import { queryObjects } from 'node:v8';
   let type;
   const { set } = Map.prototype;

@@ -24,7 +24,7 @@ import type { Store } from '../../src/server/platform/database/contract.ts';
 import { engineAuthenticator } from '../../src/server/platform/database/engine-authenticator.ts';
 import { Leadership } from '../../src/server/platform/database/leader.ts';
 import { openRows } from '../../src/server/platform/database/rows.ts';
-import type { FrontRows } from '../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../src/server/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../src/server/platform/database/sqlite/store.ts';
 import { ClockGuard } from '../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner } from '../../src/server/platform/jobs/job-runner.ts';
@@ -46,7 +46,7 @@ export interface TestCloudHsm {
   readonly parts: CloudHsm;
   readonly data: string;
   readonly store: Store;
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   /** The clock of the machine, and `ahead` milliseconds more. */
   readonly clock: { ahead: number; now(): number };
   // biome-ignore lint/suspicious/noExplicitAny: outputs are looked at member by member

@@ -33,7 +33,7 @@ export const ADMIN = { user: 'admin', password: 'admin-password' };
 export const SUBNETS = ['subnet-0a1b2c3d', 'subnet-4e5f6071'];
 export const ZONES = ['us-east-1a', 'us-east-1b'] as const;
 export const HSM_PORT = 2223;
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 export const cloudHsmClient = (server: Reachable): CloudHSMV2Client =>
   new CloudHSMV2Client({
@@ -44,7 +44,7 @@ export const cloudHsmClient = (server: Reachable): CloudHSMV2Client =>
 
 /** Polls until `look` returns a value other than undefined or false. */
 export async function waitFor<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
-  const deadline = Date.now() + PATIENCE_MS;
+  const deadline = Date.now() + TIMEOUT_MS;
   const pause = createBackoff();
   for (;;) {
     const seen = await look();

@@ -1,7 +1,7 @@
 import type { Store } from '../../src/server/platform/database/contract.ts';
 import { DeletionGuard } from '../../src/server/platform/database/deletion-guard.ts';
 import { recount } from '../../src/server/platform/database/recount.ts';
-import type { FrontRows } from '../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../src/server/platform/database/rows-contract.ts';
 import { kmsService } from '../../src/server/services/kms/index.ts';
 import { s3Service } from '../../src/server/services/s3/index.ts';
 
@@ -11,7 +11,7 @@ export async function openDeletionGuard({
   rows,
 }: {
   readonly store: Store;
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
 }) {
   await recount({ store, rows, tables: { allTables: [...kmsService.tables, ...s3Service.tables] } });
   return new DeletionGuard({

@@ -13,7 +13,7 @@ import { HostedHsm, type HsmPlan } from './hsm-host.ts';
 
 export const ADMIN = { user: 'admin', password: 'admin-password' };
 export const ALICE = { user: 'alice', password: 'alice-password' };
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 /** All clusters of a test file have the same CA. */
 const sharedCa: CustomerCa = makeCustomerCa();
@@ -102,7 +102,7 @@ export class TestCluster {
   }
 
   async until(holds: () => Promise<boolean>, what: string): Promise<void> {
-    const end = performance.now() + PATIENCE_MS;
+    const end = performance.now() + TIMEOUT_MS;
     while (!(await holds())) {
       assert.ok(performance.now() < end, `not in time: ${what}`);
       await wait(10);

@@ -31,7 +31,7 @@ export const noDatabase: Database = {
   batchIds: async () => [],
   batches: async () => ({ batches: [] }),
   dropBatches: async () => undefined,
-  cut: () => Promise.reject(new Error('this journal has no database')),
+  readSnapshot: () => Promise.reject(new Error('this journal has no database')),
 };
 
 /** It shows its own events without a call of `catchUp`. */

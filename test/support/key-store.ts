@@ -8,7 +8,7 @@ import type { HostedHsm } from './hsm-host.ts';
 import { startKms, type TestKms } from './kms.ts';
 
 export const PASSWORD = 'kmsuser-password-1';
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 export interface Shown {
   readonly ConnectionState: string;
@@ -81,7 +81,7 @@ export class TestKeyStore {
 
   /** Advances the clock and runs due jobs until the store is in that state. */
   async settles(id: string, expected: string): Promise<Shown> {
-    const end = performance.now() + PATIENCE_MS;
+    const end = performance.now() + TIMEOUT_MS;
     for (;;) {
       await this.kms.runJobs();
       const shown = await this.show(id);

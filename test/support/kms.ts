@@ -22,7 +22,7 @@ import type { Store } from '../../src/server/platform/database/contract.ts';
 import { engineAuthenticator } from '../../src/server/platform/database/engine-authenticator.ts';
 import { parsePostgresUrl } from '../../src/server/platform/database/postgres/address.ts';
 import { openRows } from '../../src/server/platform/database/rows.ts';
-import type { FrontRows } from '../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../src/server/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../src/server/platform/database/sqlite/store.ts';
 import { ClockGuard } from '../../src/server/platform/jobs/clock-guard.ts';
 import { jobsDueAt } from '../../src/server/platform/jobs/due-jobs.ts';
@@ -69,7 +69,7 @@ export interface TestKms {
   readonly stores: StoreParts;
   readonly engine: Engine;
   readonly store: Store;
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   readonly folder: string;
   readonly clock: { time: number; now(): number };
   /** Messages that the pipeline logged, from level error on. */

@@ -1,7 +1,7 @@
 import { ChildProcess } from 'node:child_process';
 
 /** Makes each front that this supervisor starts run `source` first. */
-export function preloadIntoFront(source: string): void {
+export function preloadIntoApiProcess(source: string): void {
   const prototype = ChildProcess.prototype as unknown as { spawn(options: { args: string[] }): unknown };
   const { spawn } = prototype;
   prototype.spawn = function (options) {

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import type { Store, TableName } from '../../src/server/platform/database/contract.ts';
-import type { FrontRows, Rows } from '../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows, Rows } from '../../src/server/platform/database/rows-contract.ts';
 import { untypedTable } from '../../src/server/platform/database/table.ts';
 
 export async function overwriteRow(rows: Rows, name: TableName, id: string, value: object): Promise<void> {
@@ -19,7 +19,7 @@ export async function deleteRow(rows: Rows, name: TableName, id: string): Promis
 
 /** Makes the MAC of a row wrong, as a flipped bit in its version would. */
 export async function damageRow(
-  { store, rows }: { readonly store: Store; readonly rows: Pick<FrontRows, 'clearCache'> },
+  { store, rows }: { readonly store: Store; readonly rows: Pick<ApiProcessRows, 'clearCache'> },
   name: TableName,
   id: string,
 ): Promise<void> {

@@ -160,11 +160,11 @@ export async function startProcess(
         return child.exitCode;
       },
       async kill(how) {
-        const front = how?.waitsForFront === false ? undefined : partsOf(child.pid ?? 0).get('front');
+        const apiProcess = how?.waitsForFront === false ? undefined : partsOf(child.pid ?? 0).get('front');
         child.kill('SIGKILL');
         await exited;
         // The front writes to the data folder until it notices. A frozen one never does.
-        if (front !== undefined) await survivors([front], 5000);
+        if (apiProcess !== undefined) await survivors([apiProcess], 5000);
         requireNoAlarm();
       },
     };

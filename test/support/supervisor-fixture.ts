@@ -9,7 +9,7 @@ import { programEnvironment } from './environment.ts';
 
 const [, , folder = '', mode = '', drainMs] = process.argv;
 const supervisor = startSupervisor({
-  front: {
+  apiProcess: {
     main: join(import.meta.dirname, 'api-process-fixture.ts'),
     argv: [folder, mode],
     settings: {},

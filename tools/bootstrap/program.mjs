@@ -11,8 +11,8 @@ import { dirname, join } from 'node:path';
 import { Failure, inRoot, pinnedNode, root, run } from './project.mjs';
 
 /** The kinds of builds, and the module that each adds to the front. */
-export const FRONT_MODULES = { clone: '', test: 'test/support/check-bounds.ts' };
-/** @typedef {keyof typeof FRONT_MODULES} Kind */
+export const API_PROCESS_MODULES = { clone: '', test: 'test/support/check-bounds.ts' };
+/** @typedef {keyof typeof API_PROCESS_MODULES} Kind */
 
 /** A build's folder for Node's compile cache. Only a process that can change the build can write to it. */
 export const COMPILE_CACHE = 'compiled';
@@ -45,7 +45,7 @@ const filesIn = (folder) =>
  */
 export const listInputs = (kind) => [
   ...filesIn('src').sort(),
-  ...[...OTHER_INPUTS, FRONT_MODULES[kind]].filter((path) => path !== '' && existsSync(inRoot(path))),
+  ...[...OTHER_INPUTS, API_PROCESS_MODULES[kind]].filter((path) => path !== '' && existsSync(inRoot(path))),
 ];
 
 /**

@@ -30,7 +30,7 @@ const PAUSE_MS = 100;
 /** Calls that fail at once would otherwise take the processor from a server that is starting. */
 const PAUSE_AFTER_FAILURE_MS = 400;
 /** A round that takes longer continues in the background, and a client that waits longer is avoided. */
-const PATIENCE_MS = 1000;
+const TIMEOUT_MS = 1000;
 /** So many calls of each client are acknowledged before a fault, and after it. */
 const CALLS_AROUND_FAULT = 8;
 /** Longer than any recovery on a busy machine. */
@@ -174,7 +174,7 @@ export class Load implements Round {
   constructor(clients: readonly Client[], workloads: readonly Workload[]) {
     this.#clients = clients;
     for (const workload of workloads)
-      this.#repeat(() => Promise.race([this.#start(workload(this)), delay(PATIENCE_MS)]));
+      this.#repeat(() => Promise.race([this.#start(workload(this)), delay(TIMEOUT_MS)]));
     for (const client of clients) this.#repeat(() => this.#readRecent(client));
   }
 
@@ -262,7 +262,7 @@ export class Load implements Round {
 
   /** Takes the clients in turn. Like a load balancer, it prefers those whose nodes answer. */
   #pick(): Client {
-    const late = [...this.#troubles].filter(({ since }) => performance.now() - since > PATIENCE_MS);
+    const late = [...this.#troubles].filter(({ since }) => performance.now() - since > TIMEOUT_MS);
     const healthy = this.#clients.filter((each) => !late.some(({ client }) => client === each));
     const choices = healthy.length > 0 ? healthy : this.#clients;
     return choices[this.#turn++ % choices.length] as Client;

@@ -4,7 +4,16 @@ import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { eachMapping, TraceMap } from '@jridgewell/trace-mapping';
 import { root } from '../bootstrap/project.mjs';
-import { cached, isFunction, lineStarts, type Point, pointsOf, type Span, textOf, walk } from './source.ts';
+import {
+  cached,
+  isFunction,
+  lineStarts,
+  pointsOf,
+  type RecoveryPoint,
+  type Span,
+  textOf,
+  walk,
+} from './source.ts';
 
 /** Maps each source file to the counts of its points. */
 export type Totals = Map<string, number[]>;
@@ -97,7 +106,7 @@ export function addCounts(totals: Totals, scripts: readonly Profiler.ScriptCover
  * as the next `?` or `&&`, and reports the rest of the block as run. So each count is limited to that of the
  * statement before.
  */
-export function selectReached(points: readonly Point[], counts: readonly number[]) {
+export function selectReached(points: readonly RecoveryPoint[], counts: readonly number[]) {
   const limited: number[] = [];
   for (const [index, { after = -1, minus = -1, isUncounted }] of points.entries()) {
     const count = counts[index];

@@ -112,7 +112,7 @@ function describe({ number, path, start, kind }: DrawnMutant, note: string) {
   return `#${number} ${path}:${line} ${kind}: ${note}\n      ${textOf(path).split('\n')[line - 1]?.trim()}`;
 }
 
-async function judgeAll(mutants: readonly DrawnMutant[], budget: number, jobs: number) {
+async function evaluateAll(mutants: readonly DrawnMutant[], budget: number, jobs: number) {
   const queue = mutants.values();
   const unchanged = new Map<Result, Promise<TestRun>>();
   const lists = new Map<string, string[]>(VERDICTS.map((verdict) => [verdict, []]));
@@ -158,5 +158,5 @@ await main(async () => {
   }
   exitOnSignals();
   const tests = mutants.flatMap((mutant) => mutant.tests.map(({ test }) => test));
-  await withPrerequisites(tests, () => judgeAll(mutants, budget, jobs));
+  await withPrerequisites(tests, () => evaluateAll(mutants, budget, jobs));
 });

@@ -35,7 +35,7 @@ export interface Span {
 }
 
 /** A place to measure. */
-export interface Point extends Span {
+export interface RecoveryPoint extends Span {
   readonly kind: 'statement' | 'function' | 'branch';
   /** The index of a statement that always runs first. */
   readonly after?: number | undefined;
@@ -88,10 +88,14 @@ function armsOf(node: SyntaxNode): SyntaxNode[] {
 
 /** Returns the points to measure. */
 export function findPoints(text: string) {
-  const points: Point[] = [];
+  const points: RecoveryPoint[] = [];
   const indexes = new Map<SyntaxNode | undefined, number>();
   const previous = new Map<SyntaxNode, SyntaxNode | undefined>();
-  const add = (kind: Point['kind'], node: SyntaxNode, more?: Omit<Point, 'kind' | keyof Span>) => {
+  const add = (
+    kind: RecoveryPoint['kind'],
+    node: SyntaxNode,
+    more?: Omit<RecoveryPoint, 'kind' | keyof Span>,
+  ) => {
     const { start, end } = (node.type === 'BlockStatement' && node.body[0]) || node;
     return points.push({ kind, start, end, ...more }) - 1;
   };

@@ -12,11 +12,15 @@ const migrations = ['sqlite', 'postgres'].map((store) => `server/platform/databa
  * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do
  * not mix.
  */
-export const build = async (folder = inRoot('dist'), frontModule = '', sourcemap: '' | 'hidden' = '') => {
+export const build = async (
+  folder = inRoot('dist'),
+  apiProcessModule = '',
+  sourcemap: '' | 'hidden' = '',
+) => {
   const made = `${folder}.${process.pid}`;
   const { code, output } = await run(
     process.execPath,
-    ['--disable-sigusr1', inRoot('tools/release/bundle.ts'), made, frontModule, sourcemap],
+    ['--disable-sigusr1', inRoot('tools/release/bundle.ts'), made, apiProcessModule, sourcemap],
     {
       capture: true,
     },

@@ -9,14 +9,14 @@ import { type CodeSplittingGroup, type OutputOptions, type Plugin, rolldown } fr
 import { programs } from '../../src/base/program-file.ts';
 import { inRoot } from '../bootstrap/project.mjs';
 
-const [dir, frontModule, sourcemap] = process.argv.slice(2);
+const [dir, apiProcessModule, sourcemap] = process.argv.slice(2);
 if (!dir) throw new Error('Give a folder for the bundles.');
 
-const addToFront: Plugin = {
+const addToApiProcess: Plugin = {
   name: 'add-to-api-process',
   transform: {
     filter: { id: /src\/server\/api-process\/main\.ts$/ },
-    handler: (code) => ({ map: null, code: `${code}\nimport ${JSON.stringify(frontModule)};` }),
+    handler: (code) => ({ map: null, code: `${code}\nimport ${JSON.stringify(apiProcessModule)};` }),
   },
 };
 
@@ -60,7 +60,7 @@ const bundle = async (
   const sources = await rolldown({
     input,
     platform: 'node',
-    plugins: [awsModules, lazyBuiltins, ...(frontModule ? [addToFront] : [])],
+    plugins: [awsModules, lazyBuiltins, ...(apiProcessModule ? [addToApiProcess] : [])],
   });
   await sources.write({
     dir,
@@ -74,12 +74,16 @@ const bundle = async (
 /** These programs cannot use shared modules, because their sandbox lets them read only their own folder. */
 const sandboxed = ['keys/engine/main', 'keys/hsm/main'];
 /** These programs have most of their code in common. */
-const front = ['server/api-process/main', 'server/custody/thread/worker', 'server/operator/init/check-main'];
+const apiProcess = [
+  'server/api-process/main',
+  'server/custody/thread/worker',
+  'server/operator/init/check-main',
+];
 /**
  * The other programs are small, and each gets its own copy of common modules. Sharing would split them into
  * dozens of files, and Node takes about a millisecond to load each file.
  */
-const small = programs.filter((program) => !sandboxed.includes(program) && !front.includes(program));
+const small = programs.filter((program) => !sandboxed.includes(program) && !apiProcess.includes(program));
 /** That module finds the programs from its own place, so it must stay one folder below the top. */
 const splitting = { groups: [{ name: 'program-file', test: /program-file/ }] };
 /** Every command loads the static imports of main.ts, so they form one file. */
@@ -89,6 +93,6 @@ const startup: CodeSplittingGroup = {
   test: (id) => id !== inRoot('src/main.ts'),
 };
 await bundle(['main'], { groups: [...splitting.groups, startup] });
-await bundle(front, splitting, 'api-process/');
+await bundle(apiProcess, splitting, 'api-process/');
 for (const program of small) await bundle([program], splitting, `shared/${program.replaceAll('/', '-')}-`);
 for (const program of sandboxed) await bundle([program], false);

@@ -42,7 +42,7 @@ function findStaleFiles(): readonly string[] {
       `lockholm-${version}-`,
     ),
   };
-  return Object.entries(hasVersion).flatMap(([file, isRight]) => (isRight ? [] : file));
+  return Object.entries(hasVersion).flatMap(([file, isCorrect]) => (isCorrect ? [] : file));
 }
 
 /** Returns a sentence for each reason not to release the commit. */

@@ -7,7 +7,7 @@ import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync } f
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { buildFolder, FRONT_MODULES, type Kind, listInputs } from '../bootstrap/program.mjs';
+import { API_PROCESS_MODULES, buildFolder, type Kind, listInputs } from '../bootstrap/program.mjs';
 import { inRoot, main, root } from '../bootstrap/project.mjs';
 import { build } from './build.ts';
 
@@ -82,7 +82,7 @@ await main(async () => {
   if (existsSync(join(folder, 'main.js'))) return;
   removeOldBuilds(kind);
   const made = inRoot(`${UNFINISHED}${process.pid}`);
-  await build(made, FRONT_MODULES[kind] && inRoot(FRONT_MODULES[kind]));
+  await build(made, API_PROCESS_MODULES[kind] && inRoot(API_PROCESS_MODULES[kind]));
   await syncTree(made);
   if (changeTimes(kind) !== before) return;
   rmSync(folder, { recursive: true, force: true });

@@ -12,7 +12,7 @@ import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { Time } from '../components/time.tsx';
 import { Filters, HOUR_MS, type Range, useFilters } from './filters.tsx';
-import { Caller, originInWords, Text } from './log.tsx';
+import { Caller, originText, Text } from './log.tsx';
 
 /** Loads the counts of all pages, so that no total is shown too low. */
 function useCounts(grouping: Pick<CountEventsRequest, 'Period' | 'ByCaller'>) {
@@ -62,7 +62,7 @@ const columns: readonly Column<EventCount>[] = [
   },
   { header: 'Operation', value: ({ Name, ErrorCode }) => (ErrorCode ? `${Name} (${ErrorCode})` : Name) },
   { header: 'Calls', value: ({ Count }) => Count, cell: ({ Count }) => Count.toLocaleString('en') },
-  { header: 'Address', value: ({ SourceIPAddress }) => originInWords(SourceIPAddress) },
+  { header: 'Address', value: ({ SourceIPAddress }) => originText(SourceIPAddress) },
   {
     header: 'Last call',
     value: ({ Last }) => Last,

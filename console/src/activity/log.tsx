@@ -7,7 +7,7 @@ import Modal from '@cloudscape-design/components/modal';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { type ReactNode, useState } from 'react';
 import { personLabel } from '../../../src/base/aws/person-label.ts';
-import { addressInWords, INTERNAL_ADDRESS } from '../../../src/base/aws/source-address.ts';
+import { addressText, INTERNAL_ADDRESS } from '../../../src/base/aws/source-address.ts';
 import { type EventCount, type LogEvent, lockholm } from '../api/lockholm.ts';
 import { useList } from '../api/queries.ts';
 import { CodeBlock } from '../components/code.tsx';
@@ -25,8 +25,8 @@ export const Text = ({ children }: { readonly children: ReactNode }) => (
 /**
  * Formats a caller or source address for display. Records name this server's services by AWS's host names.
  */
-export const originInWords = (name = ''): string =>
-  addressInWords(name).replace(/^([a-z0-9]+)\.amazonaws\.com$/, '$1 (this server)');
+export const originText = (name = ''): string =>
+  addressText(name).replace(/^([a-z0-9]+)\.amazonaws\.com$/, '$1 (this server)');
 
 /**
  * Shows an event's caller, with a note if the operator created its access key. A caller chooses its own
@@ -40,7 +40,7 @@ export function Caller({
 }: Pick<EventCount, 'Principal' | 'OperatorCredential' | 'Person' | 'PersonVia'>) {
   return (
     <>
-      <Text>{originInWords(Principal).replace(/^arn:aws:(?:iam|sts)::[0-9]+:/, '')}</Text>
+      <Text>{originText(Principal).replace(/^arn:aws:(?:iam|sts)::[0-9]+:/, '')}</Text>
       {Person && (
         <Box variant="small" display="block">
           {personLabel(PersonVia)} {Person}
@@ -75,7 +75,7 @@ const columns: readonly Column<LogEvent>[] = [
       </StatusIndicator>
     ),
   },
-  { header: 'Address', cell: ({ SourceIPAddress }) => originInWords(SourceIPAddress) },
+  { header: 'Address', cell: ({ SourceIPAddress }) => originText(SourceIPAddress) },
 ];
 
 export function LogPage() {

@@ -14,7 +14,7 @@ import { Actions } from '../components/details.tsx';
 import { DialogButton } from '../components/dialogs.tsx';
 import { Link } from '../components/link.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
-import { sizeInWords } from '../components/size.ts';
+import { sizeText } from '../components/size.ts';
 import { LoadedCell } from '../components/state.tsx';
 import { timeColumn } from '../components/time.tsx';
 import { EncryptionKey } from './encryption.tsx';
@@ -127,7 +127,7 @@ export function Objects({ bucket }: { readonly bucket: string }) {
         {
           header: 'Size',
           value: ({ size }) => size,
-          cell: ({ size }) => (size === undefined ? '-' : sizeInWords(size)),
+          cell: ({ size }) => (size === undefined ? '-' : sizeText(size)),
         },
         timeColumn<Entry>('Modified', ({ modified }) => modified),
         custodyColumn<Entry>(({ key, isFolder }) => (isFolder ? undefined : `s3://${bucket}/${key}`)),

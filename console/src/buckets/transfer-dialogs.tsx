@@ -11,7 +11,7 @@ import { useRegion } from '../api/session.ts';
 import type { DialogProps } from '../components/dialogs.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { notify } from '../components/notifications.tsx';
-import { sizeInWords } from '../components/size.ts';
+import { sizeText } from '../components/size.ts';
 import { download, MAX_DOWNLOAD_BYTES, type ObjectName, type Transfer, upload } from './transfer.ts';
 
 const copyCommand = (from: string, to: string): string => awsCommand('s3', `cp ${quote(from)} ${quote(to)}`);
@@ -62,7 +62,7 @@ export function UploadDialog({
         <FileUpload
           value={file ? [file] : []}
           showFileSize
-          i18nStrings={{ formatFileSize: sizeInWords }}
+          i18nStrings={{ formatFileSize: sizeText }}
           onChange={({ detail }) => setFile(detail.value[0])}
         />
       </FormField>
@@ -92,12 +92,10 @@ export function DownloadDialog({
       onClose={onClose}
     >
       <div>
-        The server decrypts {object.key} ({sizeInWords(size)}), and your browser saves it unencrypted.
+        The server decrypts {object.key} ({sizeText(size)}), and your browser saves it unencrypted.
       </div>
       {isTooLarge && (
-        <Alert>
-          The console downloads up to {sizeInWords(MAX_DOWNLOAD_BYTES)}. Use the aws command below.
-        </Alert>
+        <Alert>The console downloads up to {sizeText(MAX_DOWNLOAD_BYTES)}. Use the aws command below.</Alert>
       )}
       {progress}
     </ActionModal>

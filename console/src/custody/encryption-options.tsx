@@ -5,7 +5,7 @@
  */
 import Popover from '@cloudscape-design/components/popover';
 import { Fragment } from 'react';
-import { rowSpanOf, wayGroups } from '../../../src/custody/levels.ts';
+import { optionGroups, rowSpanOf } from '../../../src/custody/levels.ts';
 import type { CompareEncryptionResponse, EncryptionWay, WayId } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
 import { StepList } from './answer.tsx';
@@ -38,13 +38,13 @@ export interface Cell {
   readonly column: number;
 }
 
-interface WayTableProps {
+interface OptionTableProps {
   readonly comparison: CompareEncryptionResponse;
   /** The selected cell and its handler. If absent, the table is for printing and has no controls. */
   readonly choice?: { readonly chosen: Cell; readonly choose: (cell: Cell) => void };
 }
 
-export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProps) {
+export function OptionTable({ comparison: { Parties, Ways }, choice }: OptionTableProps) {
   // A narrow window shows only the chosen party's column.
   const look = (column: number) => (choice && column !== choice.chosen.column ? 'other' : '');
   return (
@@ -118,7 +118,7 @@ export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProp
 
 /** Renders the heading of the group that begins with an encryption option, if there is one. */
 function GroupHeading({ before, columns }: { readonly before: WayId; readonly columns: number }) {
-  const group = wayGroups[before];
+  const group = optionGroups[before];
   return (
     group && (
       <tr className="group">

@@ -5,11 +5,11 @@
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
 import { useState } from 'react';
-import { allLaws, lawName } from '../../../src/custody/jurisdictions.ts';
+import { allJurisdictions, lawName } from '../../../src/custody/jurisdictions.ts';
 import type { Reader } from '../api/lockholm.ts';
 import { toneOf, Verdict } from './verdict.tsx';
 
-const governments = allLaws
+const governments = allJurisdictions
   .map((law) => ({ label: lawName(law), value: `authority:${law}` }))
   .sort((a, b) => a.label.localeCompare(b.label));
 

@@ -4,7 +4,7 @@
 import Button from '@cloudscape-design/components/button';
 import { useIsFetching } from '@tanstack/react-query';
 import { terms } from '../../../src/custody/levels.ts';
-import { setUpWords } from '../../../src/custody/set-up-text.ts';
+import { setUpText } from '../../../src/custody/set-up-text.ts';
 import type {
   CompareEncryptionResponse,
   CustodySubject,
@@ -17,7 +17,7 @@ import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { Time } from '../components/time.tsx';
 import { AnswerPanel } from './answer.tsx';
-import { WayTable } from './encryption-options.tsx';
+import { OptionTable } from './encryption-options.tsx';
 import { useCustody, useFindingPages } from './queries.ts';
 import { parents } from './question.ts';
 import { readerOf, useAccount } from './subjects.tsx';
@@ -105,11 +105,11 @@ function Report({ comparison, pages, time }: ReportProps) {
           <p>
             Account {account} at {location.host}, as of <Time value={time} />. Confidential.
           </p>
-          <p>{setUpWords(comparison.SetUp)}</p>
+          <p>{setUpText(comparison.SetUp)}</p>
         </header>
         {warnings.length > 0 && <Warnings all={warnings} />}
         <section>
-          <WayTable comparison={comparison} />
+          <OptionTable comparison={comparison} />
           <strong>{comparison.Conclusion}</strong>
         </section>
         {subjects.length > 0 && (

@@ -5,13 +5,18 @@
 import FormField from '@cloudscape-design/components/form-field';
 import Select, { type SelectProps } from '@cloudscape-design/components/select';
 import { useState } from 'react';
-import { allLaws, lawName } from '../../../src/custody/jurisdictions.ts';
-import { hasProvider, isUndeclared, lawsWords, providerLaws } from '../../../src/custody/set-up-text.ts';
+import { allJurisdictions, lawName } from '../../../src/custody/jurisdictions.ts';
+import {
+  hasProvider,
+  isUndeclared,
+  jurisdictionListText,
+  providerJurisdictions,
+} from '../../../src/custody/set-up-text.ts';
 import type { SetUp } from '../api/lockholm.ts';
 
-const laws: readonly SelectProps.Option[] = allLaws
+const laws: readonly SelectProps.Option[] = allJurisdictions
   .toSorted((a, b) => lawName(a).localeCompare(lawName(b)))
-  .map((law) => ({ value: law, label: lawsWords([law]), filteringTags: [lawName(law)] }));
+  .map((law) => ({ value: law, label: jurisdictionListText([law]), filteringTags: [lawName(law)] }));
 
 interface QuestionsProps {
   readonly setUp: SetUp;
@@ -22,7 +27,7 @@ export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
   const { RunBy, Machine, Host, YourLaws } = setUp;
   // `RunBy` defaults to `provider`, so track separately whether the user has answered that question.
   const [hasRunner, setHasRunner] = useState(!isUndeclared(setUp));
-  const theirs = providerLaws(setUp);
+  const theirs = providerJurisdictions(setUp);
   // One question sets the jurisdictions of both the operator and the hosting provider.
   const change = (part: Partial<SetUp>, all = theirs) =>
     onChange({ ...setUp, OperatorLaws: all, HostLaws: all, ...part });
@@ -44,13 +49,17 @@ export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
         value={Machine === 'undeclared' ? undefined : Machine}
         onChange={(next) => change({ Machine: next })}
       />
-      <LawChoice
+      <JurisdictionChoice
         label="Your jurisdiction"
         value={YourLaws}
         onChange={(next) => onChange({ ...setUp, YourLaws: next })}
       />
       {hasRunner && hasProvider(setUp) && (
-        <LawChoice label="The provider’s jurisdiction" value={theirs} onChange={(next) => change({}, next)} />
+        <JurisdictionChoice
+          label="The provider’s jurisdiction"
+          value={theirs}
+          onChange={(next) => change({}, next)}
+        />
       )}
     </fieldset>
   );
@@ -79,7 +88,7 @@ const Choice = <Value extends string>({
   </FormField>
 );
 
-const LawChoice = ({ label, value = [], onChange }: ChoiceProps<readonly string[]>) => (
+const JurisdictionChoice = ({ label, value = [], onChange }: ChoiceProps<readonly string[]>) => (
   <FormField label={label}>
     <Select
       placeholder="Choose"
@@ -88,7 +97,7 @@ const LawChoice = ({ label, value = [], onChange }: ChoiceProps<readonly string[
       filteringPlaceholder="Find a country"
       expandToViewport
       options={laws}
-      selectedOption={value.length === 0 ? null : { value: value.join(), label: lawsWords(value) }}
+      selectedOption={value.length === 0 ? null : { value: value.join(), label: jurisdictionListText(value) }}
       onChange={({ detail: { selectedOption } }) => onChange([selectedOption.value ?? []].flat())}
     />
   </FormField>

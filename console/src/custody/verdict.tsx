@@ -6,7 +6,7 @@ import Alert from '@cloudscape-design/components/alert';
 import Icon, { type IconProps } from '@cloudscape-design/components/icon';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import type { ReactNode } from 'react';
-import { assumptions, levelStyles, levels, levelWords } from '../../../src/custody/levels.ts';
+import { assumptions, levelStyles, levels, levelText } from '../../../src/custody/levels.ts';
 import type { Level, Rating, Reader } from '../api/lockholm.ts';
 import './custody.css';
 
@@ -76,7 +76,7 @@ export const Legend = () => (
     {levels.map((Level) => (
       <div key={Level}>
         <dt className={`chip ${Level}`}>
-          <Verdict rating={{ Level, Answer: levelWords(Level) }} />
+          <Verdict rating={{ Level, Answer: levelText(Level) }} />
         </dt>
         <dd>{levelStyles[Level].meaning}</dd>
       </div>

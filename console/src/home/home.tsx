@@ -12,12 +12,12 @@ import { LinkButton } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { AnswerPanel, Proof } from '../custody/answer.tsx';
-import { type Cell, PRICES, WayTable } from '../custody/encryption-options.tsx';
+import { type Cell, OptionTable, PRICES } from '../custody/encryption-options.tsx';
 import { useCustody } from '../custody/queries.ts';
 import { custodyPath } from '../custody/question.ts';
 import { SetUpQuestions } from '../custody/set-up.tsx';
 import { Assumptions, Legend, Warnings } from '../custody/verdict.tsx';
-import { KeepAnswers } from './save-answers.tsx';
+import { SaveAnswers } from './save-answers.tsx';
 import './home.css';
 
 const NOT_ALLOWED =
@@ -55,7 +55,7 @@ function FirstScreen({ declared, refetch }: ScreenProps) {
   return (
     <div className="custody first-screen">
       <SetUpQuestions key={round} setUp={answers ?? declared.SetUp} onChange={setAnswers} />
-      {answers && <KeepAnswers declared={declared} answers={answers} reload={reload} />}
+      {answers && <SaveAnswers declared={declared} answers={answers} reload={reload} />}
       {declared.Warnings.length > 0 && <Warnings all={declared.Warnings} />}
       <p className="conclusion">{shown.data?.Conclusion}</p>
       <Loaded query={shown}>
@@ -98,7 +98,7 @@ function Comparison({
           onChange={({ detail }) => setChosen({ row: 0, column: Number(detail.selectedOption.value) })}
         />
       </div>
-      <WayTable comparison={comparison} choice={{ chosen, choose }} />
+      <OptionTable comparison={comparison} choice={{ chosen, choose }} />
       <div ref={panel} className="chosen" aria-live="polite">
         <Loaded query={asked}>
           {(answer) => (

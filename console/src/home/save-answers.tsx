@@ -23,7 +23,7 @@ interface KeepProps {
   readonly reload: () => Promise<void>;
 }
 
-export function KeepAnswers({ declared, answers, reload }: KeepProps) {
+export function SaveAnswers({ declared, answers, reload }: KeepProps) {
   const [host, setHost] = useState('');
   const record = useMutation({
     async mutationFn() {
@@ -31,7 +31,7 @@ export function KeepAnswers({ declared, answers, reload }: KeepProps) {
       await reload();
     },
   });
-  const hasNewLaw = answers.YourLaws.join() !== declared.SetUp.YourLaws.join();
+  const hasNewJurisdiction = answers.YourLaws.join() !== declared.SetUp.YourLaws.join();
   const command = declareCommand(
     { ...answers, Host: answers.Host ?? (host.trim() || undefined) },
     declared.Account,
@@ -58,7 +58,7 @@ export function KeepAnswers({ declared, answers, reload }: KeepProps) {
               I have run the command
             </Button>
           )}
-          {hasNewLaw && (
+          {hasNewJurisdiction && (
             <Button loading={record.isPending} onClick={() => record.mutate()}>
               Save jurisdiction
             </Button>

@@ -4,7 +4,7 @@ import { useCall } from '../api/queries.ts';
 import { Details } from '../components/details.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
-import { sizeInWords } from '../components/size.ts';
+import { sizeText } from '../components/size.ts';
 
 export default function UsagePage() {
   return (
@@ -15,16 +15,16 @@ export default function UsagePage() {
             title="All Regions"
             description="At a limit you can still use, read, revoke and delete what you have. The operator sets the limits."
             items={{
-              'Keys, policies and other records': sizeInWords(sizes.RowBytes),
-              'Objects and HSM files': sizeInWords(sizes.ContentBytes),
-              'Volumes and snapshots': sizeInWords(sizes.VolumeBytes),
-              Total: sizeInWords(sizes.Bytes),
+              'Keys, policies and other records': sizeText(sizes.RowBytes),
+              'Objects and HSM files': sizeText(sizes.ContentBytes),
+              'Volumes and snapshots': sizeText(sizes.VolumeBytes),
+              Total: sizeText(sizes.Bytes),
               'Storage limit':
                 Limit === undefined
                   ? HasDefaultShare
                     ? 'A share of the free space'
                     : 'None'
-                  : sizeInWords(Limit),
+                  : sizeText(Limit),
               HSMs: HsmLimit === undefined ? String(Hsms) : `${Hsms} of ${HsmLimit}`,
             }}
           />

@@ -14,7 +14,7 @@ export const KEY_ID_TAG = 'lockholm:key-id';
 export const KEY_SOURCE_TAG = 'lockholm:source';
 
 /** The headers with which an S3 write declares that it copies an object version from a source. */
-export const statedHeaders = {
+export const sourceHeaders = {
   source: 'x-amz-lockholm-source',
   /** The id of the version at the source, URI-encoded. */
   version: 'x-amz-lockholm-source-version',

@@ -14,14 +14,14 @@ export type SecretsLocation = (typeof secretsLocations)[number];
  * code was replaced by one that only a separate unlock-code holder has (docs/audit/custody-report.md, "HSM
  * quorum authentication").
  */
-export const WITH_KEEPER = 'keeper';
+export const WITH_HOLDER = 'keeper';
 
 /**
  * Returns the command that sets the tag. Without `region`, the command uses the Region of the user's profile.
  */
 export const secretsTagCommand = (
   clusterId: string,
-  location: SecretsLocation | typeof WITH_KEEPER,
+  location: SecretsLocation | typeof WITH_HOLDER,
   region?: string,
 ): string =>
   `aws cloudhsmv2 tag-resource${region === undefined ? '' : ` --region ${region}`} --resource-id ${clusterId} ` +

@@ -5,5 +5,5 @@ export const INTERNAL_ADDRESS = 'AWS Internal';
  * Returns an event's source address for display. "AWS Internal" is replaced, because a reader would take it
  * to mean that AWS was involved.
  */
-export const addressInWords = (address: string): string =>
+export const addressText = (address: string): string =>
   address === INTERNAL_ADDRESS ? '(this server)' : address;

@@ -40,12 +40,12 @@ export const spareImagesPath = (data: string): string => join(data, 'spare-image
  */
 export const historyPath = (data: string): string => join(data, 'history.json');
 /** The operator's choice in `lockholm recover`. The file exists until the API process has acted on it. */
-export const choicePath = (data: string): string => join(data, 'recover.json');
+export const recoveryChoicePath = (data: string): string => join(data, 'recover.json');
 /**
  * A marker for recovery mode. It exists from when a single server is found to be older than its backup
  * repository until the server is restored.
  */
-export const holdPath = (data: string): string => join(data, 'held');
+export const recoveryModePath = (data: string): string => join(data, 'held');
 /** The data that `lockholm recover` has replaced on a single server. */
 export const replacedPath = (data: string): string => join(data, 'replaced');
 /**

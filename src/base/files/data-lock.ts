@@ -33,7 +33,7 @@ export async function lockDataFolder(
   const path = join(folder, `${name}.db`);
   const holder = join(folder, `${name}.pid`);
   for (const deadline = performance.now() + waitMs; ; await sleep(RETRY_MS)) {
-    const release = hold(path);
+    const release = tryLock(path);
     if (release) {
       if (existsSync(holder)) onAbandoned?.();
       writeFileSync(holder, `${process.pid}\n`, { mode: 0o600 });
@@ -52,7 +52,7 @@ export async function lockDataFolder(
  * Calls `lockFile`, and explains its errors. SQLite's `errcode` 26 (NOTADB) means that another program has
  * overwritten the file. Removing it is safe, because it holds no data.
  */
-function hold(path: string): (() => void) | undefined {
+function tryLock(path: string): (() => void) | undefined {
   try {
     return lockFile(path);
   } catch (error) {

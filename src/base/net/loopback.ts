@@ -3,5 +3,5 @@ export const isLoopback = (host: string): boolean =>
   host === 'localhost' || host === '::1' || /^127(?:\.[0-9]{1,3}){3}$/.test(host);
 
 /** Returns whether requests to the URL leave this machine without TLS. */
-export const crossesNetworkInClear = ({ protocol, hostname }: URL): boolean =>
+export const crossesNetworkInPlaintext = ({ protocol, hostname }: URL): boolean =>
   protocol !== 'https:' && !isLoopback(hostname) && !['[::1]', '0.0.0.0', '[::]'].includes(hostname);

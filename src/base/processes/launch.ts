@@ -28,7 +28,7 @@ const CHANNEL_FD = 3;
  */
 export async function launch(limit?: number): Promise<void> {
   const { [PLAN_VARIABLE]: plan, ...env } = process.env;
-  if (plan === undefined) return tryAsking();
+  if (plan === undefined) return probeLandlock();
   const abi = limit ?? landlockAbi();
   const result = abi === 0 ? UNCONFINED : await confine(JSON.parse(plan) as LaunchPlan, abi);
   keepAcrossExec(CHANNEL_FD);
@@ -45,7 +45,7 @@ export async function launch(limit?: number): Promise<void> {
  * Calls Landlock between two lines of output, so that the parent can see whether a system call filter kills
  * this process.
  */
-function tryAsking(): void {
+function probeLandlock(): void {
   process.on('SIGSYS', () => undefined);
   writeSync(1, TRIAL.before);
   landlockAbi();

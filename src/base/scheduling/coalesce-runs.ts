@@ -1,4 +1,4 @@
-import { asParty, SERVER } from './party.ts';
+import { asParty, SERVER_PARTY } from './party.ts';
 
 /**
  * Returns a function through which concurrent callers share runs of `work`, such as erasing deleted rows. A
@@ -12,7 +12,7 @@ export function coalesceRuns(work: () => Promise<unknown>): () => Promise<void> 
   return () => {
     next ??= running.then(async () => {
       next = undefined;
-      const run = Promise.resolve(asParty(SERVER, work)).then(() => undefined);
+      const run = Promise.resolve(asParty(SERVER_PARTY, work)).then(() => undefined);
       running = run.catch(() => undefined);
       await run;
     });

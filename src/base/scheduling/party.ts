@@ -7,11 +7,11 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 
 /** The party of background work, and of work that the calls of several parties wait for. */
-export const SERVER = 'server';
+export const SERVER_PARTY = 'server';
 
 const current = new AsyncLocalStorage<string>();
 
-export const currentParty = (): string => current.getStore() ?? SERVER;
+export const currentParty = (): string => current.getStore() ?? SERVER_PARTY;
 
 /** Runs `work`, and everything that it starts, for a party. */
 export const asParty = <T>(party: string, work: () => T): T => current.run(party, work);

@@ -16,7 +16,7 @@
  * Encrypt calls.
  */
 import { RoundRobin } from './fair-queue.ts';
-import { currentParty, SERVER } from './party.ts';
+import { currentParty, SERVER_PARTY } from './party.ts';
 
 const SLICE_MS = 5;
 /**
@@ -32,7 +32,7 @@ const waiting = new RoundRobin<{ readonly lane: string; readonly resume: () => v
 const resting = new Set<string>();
 /** The present turn of the event loop, or the slice in it. */
 const turn = { number: -1, began: 0, isSlice: false };
-const recent = { party: SERVER, changed: Number.NEGATIVE_INFINITY };
+const recent = { party: SERVER_PARTY, changed: Number.NEGATIVE_INFINITY };
 let isScheduled = false;
 
 /**
@@ -56,8 +56,8 @@ export function yieldNow(): Promise<void> {
 function waitIfDue(kind: 'work' | 'calls', limitMs: number): Promise<void> | undefined {
   const party = currentParty();
   const now = performance.now();
-  if (party !== recent.party && party !== SERVER) {
-    if (recent.party !== SERVER) recent.changed = now;
+  if (party !== recent.party && party !== SERVER_PARTY) {
+    if (recent.party !== SERVER_PARTY) recent.changed = now;
     recent.party = party;
   }
   if (turn.isSlice) return now - turn.began < SLICE_MS ? undefined : wait(`${kind} of ${party}`);

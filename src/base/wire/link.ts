@@ -19,7 +19,7 @@ import { PendingCalls } from './pending-calls.ts';
 
 const REPLY = 128;
 /** The link stops reading while this many incoming requests are unanswered. */
-const MAX_UNDER_WAY = 256;
+const MAX_IN_FLIGHT = 256;
 /**
  * Flush after this many frames, so that both ends work in parallel instead of waiting for each other's whole
  * batch. Without it, an HSM with 16 calls in flight loses a third of its throughput. A frame takes only
@@ -132,7 +132,7 @@ export class Link<Out extends Table, Code extends string> {
   readonly #options: LinkOptions;
   readonly #frames: FrameSocket;
   readonly #pending = new PendingCalls<unknown, Expected>();
-  #underWay = 0;
+  #inFlight = 0;
   #stopSweeping: (() => void) | undefined;
 
   constructor(socket: Socket, table: Out, errors: LinkErrors<Code>, options: LinkOptions) {
@@ -160,8 +160,8 @@ export class Link<Out extends Table, Code extends string> {
   }
 
   /** The number of incoming requests that are not answered yet. */
-  get underWay(): number {
-    return this.#underWay;
+  get inFlight(): number {
+    return this.#inFlight;
   }
 
   /** The number of outgoing calls that await a reply. */
@@ -222,16 +222,16 @@ export class Link<Out extends Table, Code extends string> {
   }
 
   #wait(id: number, route: Route, reply: Promise<unknown>): void {
-    this.#underWay += 1;
-    if (this.#underWay === MAX_UNDER_WAY) this.#frames.hold(true);
+    this.#inFlight += 1;
+    if (this.#inFlight === MAX_IN_FLIGHT) this.#frames.hold(true);
     reply
       .then(
         (value) => this.#answer(id, route, value),
         (error: unknown) => this.#refuse(id, error),
       )
       .finally(() => {
-        this.#underWay -= 1;
-        if (this.#underWay === MAX_UNDER_WAY - 1) this.#frames.hold(false);
+        this.#inFlight -= 1;
+        if (this.#inFlight === MAX_IN_FLIGHT - 1) this.#frames.hold(false);
       });
   }
 

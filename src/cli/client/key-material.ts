@@ -2,7 +2,7 @@
 
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { assertDefined } from '../../base/ids.ts';
-import { crossesNetworkInClear } from '../../base/net/loopback.ts';
+import { crossesNetworkInPlaintext } from '../../base/net/loopback.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import type { ApiClient } from './api-client.ts';
 import type { Key } from './named-key.ts';
@@ -12,7 +12,7 @@ export const WRAPPING = 'RSA_AES_KEY_WRAP_SHA_256';
 
 /** Throws a Failure for plain HTTP beyond loopback. Only the connection authenticates a wrapping key. */
 export function requireAuthenticServer({ endpoint }: ApiClient): void {
-  if (!crossesNetworkInClear(endpoint)) return;
+  if (!crossesNetworkInPlaintext(endpoint)) return;
   throw new Failure(
     `${endpoint.origin} uses plain HTTP, so an attacker on the network could replace the wrapping key and read your key material. ` +
       'Set --endpoint-url to an https:// address of the server, or to an SSH tunnel on 127.0.0.1.',

@@ -8,7 +8,7 @@ import { createAgent, DIRECT, readBody, startRequest } from '../../base/net/outg
 import { type SealState, waitingFor } from '../../keys/seal/state.ts';
 import { findOperatorSocket } from '../../server/operator/socket.ts';
 import type { ExactInput, OperatorName, OperatorOutput } from '../../server/platform/service/operator/api.ts';
-import { HELD, type Hold } from '../../server/recovery/recovery-mode.ts';
+import { HELD, type RecoveryMode } from '../../server/recovery/recovery-mode.ts';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 import { permitChange, sealChangeOf } from './seal-permit.ts';
@@ -75,7 +75,7 @@ export async function callUnchecked<Output>(
  * Like `callOperator`, but returns undefined if the server is unreachable, for commands that work without
  * one.
  */
-export async function askServer<Name extends OperatorName, const Given>(
+export async function callOperatorIfRunning<Name extends OperatorName, const Given>(
   data: string,
   operation: Name,
   input: ExactInput<Name, Given>,
@@ -106,7 +106,7 @@ interface Unready {
   readonly reason?: string;
   /** The kind of the problem that `reason` describes, such as `KeyHostUnavailable`. */
   readonly problem?: string;
-  readonly hold?: Hold;
+  readonly hold?: RecoveryMode;
 }
 
 /**
@@ -139,15 +139,15 @@ export const findKeyHostOutage = (data: string): Promise<string | undefined> =>
   findOutage(data, 'KeyHostUnavailable');
 
 /** Whether the server on `data` is running in recovery mode. Never rejects. */
-export const reportsHold = async (data: string): Promise<boolean> =>
+export const reportsRecoveryMode = async (data: string): Promise<boolean> =>
   (await askHealth(data))?.hold !== undefined;
 
 /** A call that the server refused. */
 export class OperatorFailure extends Failure {
   readonly code: string | undefined;
   /** The cause of recovery mode, if the server is in that mode. */
-  readonly hold: Hold | undefined;
-  constructor(message: string, code: string | undefined, hold?: Hold) {
+  readonly hold: RecoveryMode | undefined;
+  constructor(message: string, code: string | undefined, hold?: RecoveryMode) {
     super(message);
     this.hold = hold;
     this.code = code;

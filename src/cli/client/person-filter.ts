@@ -1,7 +1,7 @@
 import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { isPerson, PERSON_HELP, parsePerson } from '../../server/custody/subjects/person-name.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
-import { askServer } from './operator-client.ts';
+import { callOperatorIfRunning } from './operator-client.ts';
 
 /**
  * Filters entries by the principal that `--who` names: a user, a role, or an account by id or name. Account
@@ -17,7 +17,7 @@ export async function entriesOfPerson<Entry extends { readonly Principal: string
   if (person !== undefined) return entries.filter(({ Principal }) => isPerson(person, Principal));
   const printed = entries.filter(({ Principal }) => Principal === who);
   if (printed.length > 0) return printed;
-  const { Accounts = [] } = (await askServer(data, 'ListAccounts', {})) ?? {};
+  const { Accounts = [] } = (await callOperatorIfRunning(data, 'ListAccounts', {})) ?? {};
   const named = Accounts.filter(({ Name }) => who === Name || who.startsWith(`${Name} (`));
   if (named.length > 0)
     return entries.filter(({ Principal }) =>

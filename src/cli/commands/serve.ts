@@ -115,7 +115,7 @@ export function addSettingFlags(command: Command, flags: readonly ServeFlag[]): 
 }
 
 /** Returns the enrollment hint that an operator's host prints when it starts. */
-export const howToAdmit = (data: string): string =>
+export const howToEnroll = (data: string): string =>
   `To enroll this host on a server: lockholm machine code --data ${quoteForShell(data)}`;
 
 function showReady(served: ServerSummary): void {

@@ -8,7 +8,7 @@ import { readdir } from 'node:fs/promises';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../base/files/missing-files.ts';
 import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
-import { askServer } from '../client/operator-client.ts';
+import { callOperatorIfRunning } from '../client/operator-client.ts';
 import { readState, statePath, writePrivateFile, writeState } from '../installation/user-state.ts';
 import { Failure } from '../terminal/failure.ts';
 
@@ -99,4 +99,4 @@ export const existingFile = (path: string | undefined): string | undefined =>
 
 /** The clusters of the server on the folder `data`, if this user can reach its socket. */
 export const localClusters = async (data: string): Promise<HsmClusters['Clusters']> =>
-  (await askServer(data, 'ListHsmClusters', {}))?.Clusters ?? [];
+  (await callOperatorIfRunning(data, 'ListHsmClusters', {}))?.Clusters ?? [];

@@ -45,7 +45,7 @@ export const installedPlaces = (): readonly string[] =>
 export function findSettingsFile(flag: string | undefined, env = process.env): string | undefined {
   const named = flag ?? env.LOCKHOLM_CONFIG;
   if (named !== undefined || !isOwnFile(DEFAULT_FILE)) return named;
-  if (!isInFolderOfFront(env)) return DEFAULT_FILE;
+  if (!isInFolderOfApiProcess(env)) return DEFAULT_FILE;
   throw new Failure(
     `${resolve(DEFAULT_FILE)} is in a folder that the server writes to, so an attacker could have put it there. ` +
       'Run this command in another folder. If you wrote that file, move it elsewhere and name it with --config.',
@@ -58,12 +58,12 @@ export function findSettingsFile(flag: string | undefined, env = process.env): s
  * API process can write. That process could remove a marker file, so the folders are taken from sources that
  * it cannot write: the environment, the files of `lockholm init`, and configuration files in parent folders.
  */
-function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
+function isInFolderOfApiProcess(env: NodeJS.ProcessEnv): boolean {
   const here = process.cwd();
   const files = [...installedPlaces()];
   for (let folder = here; folder !== dirname(folder); folder = dirname(folder))
     files.push(join(dirname(folder), DEFAULT_FILE));
-  const ofEnvironment = frontFolders(here, {
+  const ofEnvironment = apiProcessFolders(here, {
     seal: env.LOCKHOLM_SEAL,
     'key-host': env.LOCKHOLM_KEY_HOST,
     machines: env.LOCKHOLM_MACHINES,
@@ -73,7 +73,9 @@ function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
     'lone-snapshots': env.LOCKHOLM_LONE_SNAPSHOTS,
   });
   const ofFiles = files.map(realPathOf).filter((file) => dirname(file) !== here && isOwnFile(file));
-  return [...ofEnvironment, ...ofFiles.flatMap(frontFoldersOfFile)].some((folder) => isWithin(here, folder));
+  return [...ofEnvironment, ...ofFiles.flatMap(apiProcessFoldersOfFile)].some((folder) =>
+    isWithin(here, folder),
+  );
 }
 
 /**
@@ -81,7 +83,7 @@ function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
  * none, because the API process can already read the seal in the data folder. Any `machines` setting counts,
  * because it may name a key host, or this machine's pre-shared key.
  */
-function frontFolders(base: string, settings: Readonly<Record<string, unknown>>): readonly string[] {
+function apiProcessFolders(base: string, settings: Readonly<Record<string, unknown>>): readonly string[] {
   if (!settings.seal && !settings['key-host'] && !settings.machines) return [];
   const onDemand = [settings['on-demand-backups'], settings['lone-snapshots']];
   return [settings.data ?? 'data', settings.backup, ...onDemand].flatMap((path) =>
@@ -90,11 +92,12 @@ function frontFolders(base: string, settings: Readonly<Record<string, unknown>>)
 }
 
 /**
- * Like `frontFolders`, for a file. The file is not validated, because a server may complete it with flags.
+ * Like `apiProcessFolders`, for a file. The file is not validated, because a server may complete it with
+ * flags.
  */
-function frontFoldersOfFile(file: string): readonly string[] {
+function apiProcessFoldersOfFile(file: string): readonly string[] {
   try {
-    return frontFolders(dirname(file), parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) ?? {});
+    return apiProcessFolders(dirname(file), parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) ?? {});
   } catch (error) {
     // The API process can change the mode of its user's files, and may have hidden this one. Assume the
     // worst.

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { processUser } from '../../base/processes/process-user.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
-import { backupName, PULLED_COPY } from '../../custody/names.ts';
+import { backupName, OFF_SITE_BACKUP } from '../../custody/names.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { callOperator, OperatorFailure } from '../client/operator-client.ts';
 import {
@@ -16,7 +16,7 @@ import {
   hasAll,
   type Replacement,
 } from '../installation/declarations-file.ts';
-import { lawsIn, listOf } from '../setup/declared-answers.ts';
+import { jurisdictionsIn, listOf } from '../setup/declared-answers.ts';
 import { DeclaredNames, OURSELVES } from '../setup/declared-names.ts';
 import { addedCopy } from '../setup/declared-off-site-backup.ts';
 import { refusal } from '../setup/machine-plan.ts';
@@ -35,13 +35,13 @@ function namesIn(answer: string): string {
   return names.join();
 }
 
-const lawQuestion = (key: string): Question => ({
+const jurisdictionQuestion = (key: string): Question => ({
   key: `${key}-law`,
   takes: '<laws>',
   text: `the jurisdiction of that ${key}, such as US`,
   parse(answer) {
-    if (lawsIn(answer).length === 0) throw new Error('give a country');
-    return lawsIn(answer).join();
+    if (jurisdictionsIn(answer).length === 0) throw new Error('give a country');
+    return jurisdictionsIn(answer).join();
   },
   applies: (answers) => companiesIn(answers[key]).length > 0,
 });
@@ -57,19 +57,19 @@ export const holderQuestions: readonly Question[] = [
     text: `who administers the backup machine: "${OURSELVES}" for your own staff, or a company's name`,
     parse: namesIn,
   },
-  lawQuestion('holder'),
+  jurisdictionQuestion('holder'),
   {
     key: 'provider',
     takes: '<name>',
     text: `the hosting provider of the backup machine, or "${OWN_HARDWARE}" if it is your own hardware`,
     parse: (answer) => (answer === OWN_HARDWARE ? answer : namesIn(answer)),
   },
-  lawQuestion('provider'),
+  jurisdictionQuestion('provider'),
 ];
 
 /** Throws Failure for a jurisdiction that belongs to no company, because it would not be declared. */
-function lawFacts(answers: Answers, key: 'holder' | 'provider'): Replacement['facts'] {
-  const [companies, laws] = [companiesIn(answers[key]), lawsIn(answers[`${key}-law`])];
+function legalFacts(answers: Answers, key: 'holder' | 'provider'): Replacement['facts'] {
+  const [companies, laws] = [companiesIn(answers[key]), jurisdictionsIn(answers[`${key}-law`])];
   if (companies.length === 0 && laws.length > 0)
     throw refusal(
       `--${key}-law needs --${key} with a name. If your own staff there are under another jurisdiction, give a name for them.`,
@@ -93,7 +93,7 @@ export async function declareHolders(config: string, settings: Settings, answers
     facts: file.facts,
     ...about,
   });
-  const facts = [...copy.facts, ...lawFacts(answers, 'holder'), ...lawFacts(answers, 'provider')];
+  const facts = [...copy.facts, ...legalFacts(answers, 'holder'), ...legalFacts(answers, 'provider')];
   // One fact at a time, so that a company that is both holder and provider is declared once.
   const changes: readonly Replacement[] = [
     { instead: copy.instead, facts: [] },
@@ -104,7 +104,7 @@ export async function declareHolders(config: string, settings: Settings, answers
     return target.write();
   };
   const hadStart = file.facts.some(
-    ({ fact, place }) => fact === 'pruned' && place === backupName(PULLED_COPY),
+    ({ fact, place }) => fact === 'pruned' && place === backupName(OFF_SITE_BACKUP),
   );
   await save(file);
   recordChange(`The file ${config}`, 'declares who can read the off-site backup.');

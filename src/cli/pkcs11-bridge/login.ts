@@ -4,7 +4,7 @@ import type { MessageName, ReplyOf, RequestOf } from '../../keys/hsm/protocol/me
 import { CKA } from '../../keys/pkcs11/constants.ts';
 import type { BridgedCluster, Credentials, Route } from './cluster.ts';
 import { CallError } from './errors.ts';
-import type { Wanted } from './rpc/attributes.ts';
+import type { RequestedAttribute } from './rpc/attributes.ts';
 
 /** Only these calls are repeated after a lost reply. Repeating another could create a second key. */
 const repeatable: ReadonlySet<MessageName> = new Set([
@@ -107,7 +107,7 @@ export class Login {
    * key, each call to the HSM is an export, which spends an approval of the quorum. So a value that did not
    * fit into the application's buffer is kept for the second call.
    */
-  async attributes(handle: string, wanted: readonly Wanted[]): Promise<ReplyOf<'getAttributes'>> {
+  async attributes(handle: string, wanted: readonly RequestedAttribute[]): Promise<ReplyOf<'getAttributes'>> {
     const types = [...new Set(wanted.map(({ type }) => type))];
     if (!types.some((type) => secretTypes.includes(type)))
       return this.call('getAttributes', { handle, types });

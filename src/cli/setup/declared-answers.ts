@@ -9,12 +9,17 @@
 import { hostname } from 'node:os';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
-import { type Law, OWN_HARDWARE, parseLaw, unknownLaw } from '../../custody/jurisdictions.ts';
 import {
+  type Law,
+  OWN_HARDWARE,
+  parseJurisdiction,
+  unknownJurisdiction,
+} from '../../custody/jurisdictions.ts';
+import {
+  API_PROCESS,
   DATABASE,
   deviceName,
   ENGINE,
-  FRONT,
   IDENTITY_PROVIDER,
   issuerParty,
   OWNER,
@@ -67,11 +72,11 @@ const party = (name: string, kind: string, owner: string) => ({ fact: 'party', p
 export const listOf = (text = ''): readonly string[] => text.split(',').flatMap((item) => item.trim() || []);
 
 /** Parses a comma-separated list of jurisdictions. Throws Failure for an unknown one. */
-export const lawsIn = (text: string | undefined): readonly Law[] => [
+export const jurisdictionsIn = (text: string | undefined): readonly Law[] => [
   ...new Set(
     listOf(text).map((name) => {
-      const law = parseLaw(name);
-      if (law === undefined) throw usage(`${unknownLaw(name)}.`);
+      const law = parseJurisdiction(name);
+      if (law === undefined) throw usage(`${unknownJurisdiction(name)}.`);
       return law;
     }),
   ),
@@ -118,7 +123,7 @@ export const companiesOn = (context: Pick<Context, 'facts' | 'host'>): readonly 
   partiesOn('provider', context).filter((name) => !['root', ...administrators(context)].includes(name));
 
 /** Returns the jurisdictions that are declared for a party. */
-export const lawsOf = (name: string, facts: readonly DeclaredItem[]): readonly string[] =>
+export const jurisdictionsOf = (name: string, facts: readonly DeclaredItem[]): readonly string[] =>
   facts.flatMap((fact) => (fact.fact === 'law' && fact.party === name ? (fact.law ?? []) : []));
 
 const selfHosted: Topic = (answer, { known }) => {
@@ -181,7 +186,7 @@ const provider: Topic = (name, context) => {
 const providerLaw: Topic = (answer, context) => {
   const companies = companiesOn(context);
   if (companies.length === 0) throw usage('--provider-law needs --provider with a name.');
-  return underLaws(companies, lawsIn(answer));
+  return underJurisdictions(companies, jurisdictionsIn(answer));
 };
 
 /**
@@ -214,7 +219,7 @@ const issuer: Topic = (answer, { known, facts }) => {
   };
 };
 
-const underLaws = (names: readonly string[], laws: readonly Law[]): Replacement => ({
+const underJurisdictions = (names: readonly string[], laws: readonly Law[]): Replacement => ({
   instead: names.map((name) => ({ fact: 'law', party: name })),
   facts: names.flatMap((name) => laws.map((law) => ({ fact: 'law', party: name, law }))),
 });
@@ -228,10 +233,10 @@ const law: Topic = (answer, { known, facts }) => {
   const [given, laws] = answer.includes('=') ? pairOf(answer, 'NAME=LAW') : [OPERATOR, answer];
   const name = known.party(given, facts);
   const members = membersOf(name, facts);
-  const isOneAnswer = new Set(members.map((member) => lawsOf(member, facts).join())).size === 1;
+  const isOneAnswer = new Set(members.map((member) => jurisdictionsOf(member, facts).join())).size === 1;
   return {
-    instead: underLaws([name, ...(isOneAnswer ? members : [])], []).instead,
-    facts: underLaws([name], lawsIn(laws)).facts,
+    instead: underJurisdictions([name, ...(isOneAnswer ? members : [])], []).instead,
+    facts: underJurisdictions([name], jurisdictionsIn(laws)).facts,
   };
 };
 
@@ -260,8 +265,8 @@ const roles = partyKinds.filter((kind) => !kind.startsWith('thief') && kind !== 
 const role: Topic = (answer) => {
   const [name, kind] = pairOf(answer, 'NAME=ROLE');
   if (!roles.some((each) => each === kind)) throw usage(`A role is one of ${roles.join(', ')}.`);
-  const isOutsider = kind.endsWith('-provider') || ['other-account', 'network'].includes(kind);
-  const owner = groups.get(OWNER)?.kinds.includes(kind) ? TENANT : isOutsider ? name : OPERATOR;
+  const isExternalPrincipal = kind.endsWith('-provider') || ['other-account', 'network'].includes(kind);
+  const owner = groups.get(OWNER)?.kinds.includes(kind) ? TENANT : isExternalPrincipal ? name : OPERATOR;
   return { instead: [{ fact: 'party', party: name }], facts: [party(name, kind, owner)] };
 };
 
@@ -302,15 +307,15 @@ const confined: Topic = (answer, { known, facts }) => ({
 });
 
 const releases: Topic = (answer) => ({
-  instead: [FRONT, ENGINE].map((process) => ({ fact: 'chooses', process })),
+  instead: [API_PROCESS, ENGINE].map((process) => ({ fact: 'chooses', process })),
   facts: listOf(answer).flatMap((name) => [
     party(name, 'build', OPERATOR),
-    ...[FRONT, ENGINE].map((process) => ({ fact: 'chooses', party: name, process, mode: 'auto' })),
+    ...[API_PROCESS, ENGINE].map((process) => ({ fact: 'chooses', party: name, process, mode: 'auto' })),
   ]),
 });
 
 const tlsProxy: Topic = (answer) => {
-  const fact = { fact: 'tls', process: FRONT };
+  const fact = { fact: 'tls', process: API_PROCESS };
   return { instead: [fact], facts: isYes(answer, '--tls-proxy') ? [fact] : [] };
 };
 

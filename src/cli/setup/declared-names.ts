@@ -8,11 +8,11 @@ import { parseAccountId } from '../../base/ids.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
 import { builtInParties, issuerOfParty, issuerParty, OWNER } from '../../custody/names.ts';
-import { canHaveLaw, isPlaceholder } from '../../server/custody/collect/parties/placeholders.ts';
-import { partyWords } from '../../server/custody/text/party-names.ts';
+import { canHaveJurisdiction, isPlaceholder } from '../../server/custody/collect/parties/placeholders.ts';
+import { partyText } from '../../server/custody/text/party-names.ts';
 import type { Custodians } from '../../server/operator/custodians/operations/describe-custodians.ts';
 import { fetchReport } from '../client/custody-report.ts';
-import { askServer } from '../client/operator-client.ts';
+import { callOperatorIfRunning } from '../client/operator-client.ts';
 import type { DeclaredItem } from '../installation/declarations-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
@@ -36,10 +36,10 @@ export class UnknownParty extends Failure {}
 /** Returns the built-in party for which answers use these words, such as `the hosting provider`. */
 function builtInCalled(words: string): string | undefined {
   const plain = (text: string) => text.toLowerCase().replaceAll('’', "'").replace('the ', '');
-  if (plain(words) === plain(partyWords('provider'))) return OPERATOR;
+  if (plain(words) === plain(partyText('provider'))) return OPERATOR;
   // Version 0.5.0 printed this name, so scripts may use it.
   if (plain(words) === 'hosting company') return 'host-provider';
-  return builtInParties.find((party) => plain(partyWords(party)) === plain(words));
+  return builtInParties.find((party) => plain(partyText(party)) === plain(words));
 }
 
 /** The names that a declaration may use. */
@@ -54,8 +54,8 @@ export class DeclaredNames {
   /** `data` is the server's data folder. */
   static async open(data: string): Promise<DeclaredNames> {
     const [listed, described] = await Promise.all([
-      askServer(data, 'ListAccounts', {}),
-      askServer(data, 'DescribeCustodians', {}),
+      callOperatorIfRunning(data, 'ListAccounts', {}),
+      callOperatorIfRunning(data, 'DescribeCustodians', {}),
     ]);
     const custodians = JSON.parse(described?.Custodians ?? 'null') as Custodians | null;
     const people = custodians?.rules.people ?? [];
@@ -72,7 +72,10 @@ export class DeclaredNames {
     if (this.#server === undefined) return undefined;
     const { subjects } = await fetchReport({ data }, undefined);
     const parties = subjects.flatMap(({ rows }) => rows.flatMap(({ actor }) => actor.parties));
-    return new DeclaredNames({ ...this.#server, reported: [...new Set(parties)].filter(canHaveLaw) });
+    return new DeclaredNames({
+      ...this.#server,
+      reported: [...new Set(parties)].filter(canHaveJurisdiction),
+    });
   }
 
   /** Returns the id of the account with this id or name. Throws Failure if there is none. */

@@ -4,12 +4,12 @@
  */
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
-import { backupName, PULLED_COPY } from '../../custody/names.ts';
+import { backupName, OFF_SITE_BACKUP } from '../../custody/names.ts';
 import type { DeclaredItem, Replacement } from '../installation/declarations-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { type DeclaredNames, OURSELVES } from './declared-names.ts';
 
-const place = backupName(PULLED_COPY);
+const place = backupName(OFF_SITE_BACKUP);
 /**
  * The holder's kind of party, which implies no other access. `backup-provider` would replace a backup
  * bucket's provider.

@@ -20,7 +20,7 @@ import { setMachines } from '../installation/machine-settings.ts';
 import { readAsRestored } from '../installation/outdated-copy.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
-import { declareAnswers, lawsOf } from './declared-answers.ts';
+import { declareAnswers, jurisdictionsOf } from './declared-answers.ts';
 import { DeclaredNames } from './declared-names.ts';
 import { chooseSnapshotFolder } from './on-demand-backups.ts';
 import { type Answers, machineQuestions, passedSettings, peopleIn, SEAL_NEEDS } from './questions.ts';
@@ -132,7 +132,7 @@ export function declareIssuer(file: DeclarationsFile, answers: Answers): void {
   const { 'sign-in': url, 'sign-in-operator': operator = '', 'sign-in-law': given } = answers;
   if (url === undefined) return;
   // The same company may also be the hosting provider, and must keep the jurisdictions declared for that.
-  const laws = given && [given, ...lawsOf(operator, file.facts)].join();
+  const laws = given && [given, ...jurisdictionsOf(operator, file.facts)].join();
   declareAnswers(file, { issuer: `${url}=${operator}`, law: laws && `${url}=${laws}` }, contextOf(answers));
 }
 

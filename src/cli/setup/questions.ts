@@ -19,7 +19,7 @@ import { NotAllowed } from '../../server/settings/problems.ts';
 import type { SettingRow, WrittenRow } from '../../server/settings/row.ts';
 import { settingRows } from '../../server/settings/table.ts';
 import { defaultPlaces, layoutFor } from '../installation/layout.ts';
-import { lawsIn, listOf } from './declared-answers.ts';
+import { jurisdictionsIn, listOf } from './declared-answers.ts';
 import { OURSELVES } from './declared-names.ts';
 
 /** Valid answers, by the names of their flags. Paths are absolute. */
@@ -68,7 +68,7 @@ const keyFiles = (least: number) => ({
     return people.map(({ name, file }) => `${name}=${file}`).join();
   },
 });
-const laws = { takes: '<laws>', parse: (answer: string) => lawsIn(answer).join() };
+const laws = { takes: '<laws>', parse: (answer: string) => jurisdictionsIn(answer).join() };
 const yesOrNo = { takes: '<yes|no>', parse: oneOf(['yes', 'no']), fallback: () => 'no' };
 const count = (min: number, max: number) => ({
   takes: '<number>',

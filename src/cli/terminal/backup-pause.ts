@@ -21,7 +21,7 @@ export interface PauseListener {
 }
 
 /** Repeats `attempt` until the server no longer refuses it because of its backup. There is no time limit. */
-export async function outlastPause<T>(
+export async function retryWhilePaused<T>(
   attempt: () => Promise<T>,
   { onPause, signal }: PauseListener,
 ): Promise<T> {

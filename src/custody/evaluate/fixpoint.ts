@@ -20,7 +20,7 @@ export class TooManyWays extends Error {
   override readonly name = 'TooManyWays';
   constructor(atom: string) {
     super(
-      `more than ${MAX_WAYS} smallest coalitions for ${atom}: declare fewer people and companies with distinct facts`,
+      `more than ${MAX_DERIVATIONS} smallest coalitions for ${atom}: declare fewer people and companies with distinct facts`,
     );
   }
 }
@@ -29,7 +29,7 @@ export class TooManyWays extends Error {
  * The maximum number of minimal coalitions for one atom. Exceeding it is an error, because dropping
  * coalitions would understate the risk.
  */
-const MAX_WAYS = 2000;
+const MAX_DERIVATIONS = 2000;
 const MAX_PAIRS = 100_000;
 
 /** The minimal coalitions for which each atom holds. A missing atom holds for none. */
@@ -54,7 +54,7 @@ export function leastFixpoint(
     const added = conclude(clause, ways, classes).filter((coalition) => !coversAny(coalition, before));
     if (added.length === 0) continue;
     const after = minimalCoalitions([...before, ...added]);
-    if (after.length > MAX_WAYS) throw new TooManyWays(clause.head);
+    if (after.length > MAX_DERIVATIONS) throw new TooManyWays(clause.head);
     ways.set(clause.head, after);
     for (const dependent of dependents.get(clause.head) ?? []) queue.add(dependent);
   }

@@ -2,8 +2,8 @@
  * Custody rule 19 (docs/internals/custody-model.md): the parties (people, companies and roles) that the
  * government of a jurisdiction (`law`) can compel.
  */
-import { type Law, lawsOverlap, parseLaw } from '../jurisdictions.ts';
-import type { World } from './clause.ts';
+import { jurisdictionsOverlap, type Law, parseJurisdiction } from '../jurisdictions.ts';
+import type { FactIndex } from './clause.ts';
 
 /**
  * Returns the parties whose jurisdiction overlaps the one in `name`, and those that have none.
@@ -11,17 +11,17 @@ import type { World } from './clause.ts';
  * Earlier versions accepted any text as a jurisdiction. A party with such an invalid text is subject to every
  * jurisdiction. If `name` itself is invalid, parties with only valid jurisdictions are not returned.
  */
-export function partiesUnderLaw(world: World, name: string): readonly string[] {
-  const asked = parseLaw(name);
+export function partiesUnderJurisdiction(world: FactIndex, name: string): readonly string[] {
+  const asked = parseJurisdiction(name);
   const laws = Map.groupBy(world.each('law'), ({ party }) => party);
   const isReached = (law: Law | undefined) =>
-    law === undefined || (asked !== undefined && lawsOverlap(law, asked));
+    law === undefined || (asked !== undefined && jurisdictionsOverlap(law, asked));
   return world
     .each('party')
     .map(({ party }) => party)
-    .filter((party) => laws.get(party)?.some(({ law }) => isReached(parseLaw(law))) ?? true);
+    .filter((party) => laws.get(party)?.some(({ law }) => isReached(parseJurisdiction(law))) ?? true);
 }
 
 /** Returns every valid jurisdiction that is declared for any party. */
-export const declaredLaws = (world: World): readonly Law[] =>
-  [...new Set(world.each('law').flatMap(({ law }) => parseLaw(law) ?? []))].sort();
+export const declaredJurisdictions = (world: FactIndex): readonly Law[] =>
+  [...new Set(world.each('law').flatMap(({ law }) => parseJurisdiction(law) ?? []))].sort();

@@ -69,7 +69,7 @@ export interface Clause {
   readonly facts: readonly Fact[];
 }
 
-export type Rule = (world: World) => readonly Clause[];
+export type Rule = (world: FactIndex) => readonly Clause[];
 
 interface Answering {
   readonly process: string;
@@ -78,7 +78,7 @@ interface Answering {
 }
 
 /** The facts at one point in time, indexed by kind. */
-export class World {
+export class FactIndex {
   readonly at: number;
   readonly #byName: ReadonlyMap<FactName, readonly Fact[]>;
 

@@ -5,7 +5,17 @@
 
 import { CLEAR, type FactOf } from '../facts.ts';
 import { ANYBODY } from '../names.ts';
-import { has, inside, joined, member, type Rule, reach, reads, ruleNumbers, type World } from './clause.ts';
+import {
+  type FactIndex,
+  has,
+  inside,
+  joined,
+  member,
+  type Rule,
+  reach,
+  reads,
+  ruleNumbers,
+} from './clause.ts';
 
 /**
  * Rule 7: a coalition has a secret if one of its members holds it. Every coalition includes `ANYBODY` (rule
@@ -80,7 +90,7 @@ export const wrappingRevealsMaterial: Rule = (world) =>
   }));
 
 /** Returns the stored copies of secrets, except those that were destroyed or whose place has expired. */
-export const stillStored = (world: World): readonly FactOf<'stored'>[] =>
+export const stillStored = (world: FactIndex): readonly FactOf<'stored'>[] =>
   world
     .each('stored')
     .filter(

@@ -2,10 +2,10 @@
  * Custody rule 24 (docs/internals/custody-model.md): which key materials count when a key or an object is
  * evaluated.
  */
-import type { World } from './clause.ts';
+import type { FactIndex } from './clause.ts';
 
 /** Returns all materials of a key. Access to any of them counts as access to the key. */
-export const materialsOfKey = (world: World, key: string): readonly string[] => [
+export const materialsOfKey = (world: FactIndex, key: string): readonly string[] => [
   ...new Set(
     world
       .each('material')
@@ -18,7 +18,7 @@ export const materialsOfKey = (world: World, key: string): readonly string[] => 
  * Returns the materials that an object is encrypted under, which may be older than its key's current
  * material.
  */
-export const materialsOfObject = (world: World, object: string): readonly string[] => [
+export const materialsOfObject = (world: FactIndex, object: string): readonly string[] => [
   ...new Set(
     world
       .each('object')

@@ -2,7 +2,7 @@
  * The complete set of custody rules. Each rule turns facts about the system into clauses, which state what a
  * coalition (a group of parties) can do. docs/internals/custody-model.md explains each rule.
  */
-import type { Clause, World } from './clause.ts';
+import type { Clause, FactIndex } from './clause.ts';
 import {
   clearCopyRevealsSecret,
   keeperHasSecret,
@@ -53,8 +53,8 @@ const now = [
 ];
 
 /** Returns the clauses for what a coalition can do now. */
-export const clausesNow = (world: World): readonly Clause[] => now.flatMap((rule) => rule(world));
+export const clausesNow = (world: FactIndex): readonly Clause[] => now.flatMap((rule) => rule(world));
 
 /** Like `clausesNow`, plus what a coalition gains by controlling the next start of a process. */
-export const clausesFromNextStart = (world: World): readonly Clause[] =>
+export const clausesFromNextStart = (world: FactIndex): readonly Clause[] =>
   [...now, controlsNextStart, nextStartRevealsMemory].flatMap((rule) => rule(world));

@@ -6,18 +6,18 @@
 
 import type { FactOf } from '../facts.ts';
 import { ANYBODY } from '../names.ts';
-import { has, member, type Rule, ruleNumbers, type World } from './clause.ts';
+import { type FactIndex, has, member, type Rule, ruleNumbers } from './clause.ts';
 
 /** The party that may hold material of unknown origin. */
 export const UNKNOWN_PARTY = 'somebody unknown';
 
 /** Rule 20: whether the material has been outside the server, and no sole holder of that copy is declared. */
-export const hasUnknownOrigin = (world: World, material: string): boolean =>
+export const hasUnknownOrigin = (world: FactIndex, material: string): boolean =>
   world.each('came').some((came) => came.material === material && came.from === 'outside') &&
   !world.each('sole').some((sole) => sole.material === material);
 
 /** Rule 21: whether the material is gone, because neither a known nor an unknown party can obtain it. */
-export const isDestroyedEverywhere = (world: World, material: string, anybodyHas: boolean): boolean =>
+export const isDestroyedEverywhere = (world: FactIndex, material: string, anybodyHas: boolean): boolean =>
   !anybodyHas && !hasUnknownOrigin(world, material);
 
 /** Material of unknown origin is assumed to be held by an unknown party, which needs no help. */
@@ -36,5 +36,5 @@ export const unknownPartyHasMaterial: Rule = (world) =>
  * Rule 26: returns the first `unproven` fact about any of these parties. With such a fact, the verdict on
  * their use of the key is at best `not known`.
  */
-export const doubtAbout = (world: World, parties: readonly string[]): FactOf<'unproven'> | undefined =>
+export const doubtAbout = (world: FactIndex, parties: readonly string[]): FactOf<'unproven'> | undefined =>
   world.each('unproven').find(({ party }) => party === ANYBODY || parties.includes(party));

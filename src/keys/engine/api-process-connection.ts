@@ -49,7 +49,7 @@ export const helloHandler =
  * Serves one API process until the socket closes. The first request must be `hello`. Unexpected errors are
  * reported without their message, which could contain secrets.
  */
-export function serveFront(socket: Socket, routes: Routes, log: Log): void {
+export function serveApiProcess(socket: Socket, routes: Routes, log: Log): void {
   let greeted = false;
   let pendingRequests = 0;
 

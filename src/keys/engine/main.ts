@@ -15,7 +15,7 @@ import { PendingCalls } from '../../base/wire/pending-calls.ts';
 import { createLog } from '../../base/wire/process-log.ts';
 import { readRootKeys } from '../seal/file/root-keys.ts';
 import { rsaKeyPairPool } from './algorithms/rsa/key-pair-pool.ts';
-import { helloHandler, routesOf, serveFront } from './api-process-connection.ts';
+import { helloHandler, routesOf, serveApiProcess } from './api-process-connection.ts';
 import { Domain } from './domain.ts';
 import { fastLane } from './lanes/fast.ts';
 import { slowLane } from './lanes/slow.ts';
@@ -100,7 +100,7 @@ function startLane(name: Lane, seal: string | undefined): void {
     // The socket is missing if the other end was closed before it could be handed over.
     if (socket === undefined) return;
     if (type === 'peer') connectPeer(socket as Socket);
-    else serveFront(socket as Socket, routes, log);
+    else serveApiProcess(socket as Socket, routes, log);
   });
   sendToSupervisor({ type: 'ready' });
 }

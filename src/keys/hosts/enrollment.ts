@@ -42,8 +42,8 @@ const codesFolder = (data: string): string => join(data, 'admissions');
 /** Whether the text has the format of a code's secret. */
 export const isCodeSecret = (text: string): boolean => /^[A-Z2-7]{32}$/.test(text);
 
-/** Whether `Admissions` handles this PSK identity. */
-export const isAdmissionIdentity = (identity: string): boolean => identity.startsWith(PREFIX);
+/** Whether `Enrollments` handles this PSK identity. */
+export const isEnrollmentIdentity = (identity: string): boolean => identity.startsWith(PREFIX);
 
 /** Derives the PSK identity and the key of a code from its secret. */
 export const codeCredentials = (secret: string): { identity: string; psk: Buffer } => ({
@@ -98,7 +98,7 @@ function readCodeKey(file: string, now: number): Buffer | null {
  * The host's side of enrollment. Its methods are synchronous, so that a revocation of the server's access
  * cannot run between their steps.
  */
-export class Admissions {
+export class Enrollments {
   readonly #folder: string;
   readonly #kind: HostKind;
   readonly #currentKey: () => Buffer | undefined;

@@ -8,7 +8,7 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { listenOptions, peerAddress } from '../../base/net/dual-stack.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
-import { type Admissions, isAdmissionIdentity } from './enrollment.ts';
+import { type Enrollments, isEnrollmentIdentity } from './enrollment.ts';
 import type { HostKind } from './preshared-key.ts';
 import { keepAlive, tlsOptionsFor } from './tls.ts';
 
@@ -24,7 +24,7 @@ export interface PskListenerOptions {
   /** Like `admits`, but called after the handshake, when the identity is authenticated. */
   readonly admitsIdentity?: (address: string, identity: string) => boolean;
   /** Handles the identities of one-time codes, which never reach `keyOf` and `accept`. */
-  readonly admissions?: Admissions | undefined;
+  readonly admissions?: Enrollments | undefined;
   /** Returns the key of a PSK identity, or null to refuse it. */
   keyOf(identity: string): Buffer | null;
   /** Called with each client that has authenticated as `identity`. */
@@ -44,7 +44,7 @@ export class PskListener {
     this.#options = options;
     const identities = new WeakMap<TLSSocket, string>();
     const pskCallback = (client: TLSSocket, identity: string): Buffer | null => {
-      const key = (isAdmissionIdentity(identity) ? options.admissions : options)?.keyOf(identity) ?? null;
+      const key = (isEnrollmentIdentity(identity) ? options.admissions : options)?.keyOf(identity) ?? null;
       if (key !== null) identities.set(client, identity);
       return key;
     };
@@ -110,7 +110,7 @@ export class PskListener {
     if (admitsIdentity?.(from, identity) === false) {
       this.#reportRefusal('its address is not allowed', from);
       client.destroy();
-    } else if (!isAdmissionIdentity(identity)) this.#options.accept(keepAlive(client), identity);
+    } else if (!isEnrollmentIdentity(identity)) this.#options.accept(keepAlive(client), identity);
     else if (admissions?.answer(client, identity)) log('code-used', { from });
   }
 

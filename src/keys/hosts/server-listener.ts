@@ -9,7 +9,7 @@ import { peerAddress } from '../../base/net/dual-stack.ts';
 import { addressMatcher } from '../../base/net/trusted-proxies.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
-import { Admissions } from './enrollment.ts';
+import { Enrollments } from './enrollment.ts';
 import { EXCHANGE_PREFIX, type LastCommit } from './last-commit.ts';
 import { type HostKind, HSM_HOST, isServerIdentity } from './preshared-key.ts';
 import { PskListener } from './psk-listener.ts';
@@ -69,7 +69,7 @@ export class ServerListener {
     this.#listener = new PskListener({
       kind,
       admitsIdentity: (address, identity) => isAllowed(address) || parsePeerIdentity(identity) !== undefined,
-      admissions: codesIn === undefined ? undefined : new Admissions(codesIn, kind, () => key),
+      admissions: codesIn === undefined ? undefined : new Enrollments(codesIn, kind, () => key),
       keyOf: (identity) => this.#keyOf(identity),
       accept: (client, identity) => this.#accept(client, identity),
       log: options.log,

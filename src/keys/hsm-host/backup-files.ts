@@ -14,7 +14,7 @@ import { hsmBackupsPath } from './files.ts';
 import { writeHsmFile } from './rollback-marks.ts';
 
 /** The number of bytes of a backup that are transferred in one message. */
-export const PART = 256 * 1024;
+export const BACKUP_PART_SIZE = 256 * 1024;
 
 export interface MadeBackup {
   readonly blob: Buffer;
@@ -65,7 +65,10 @@ export class BackupFiles {
     const expected = Buffer.from(sha256);
     const parts: Buffer[] = [];
     for (let offset = 0; offset < size; ) {
-      const { part } = await link.call('readBackup', { offset, length: Math.min(PART, size - offset) });
+      const { part } = await link.call('readBackup', {
+        offset,
+        length: Math.min(BACKUP_PART_SIZE, size - offset),
+      });
       if (part.length === 0) break;
       parts.push(Buffer.from(part));
       offset += part.length;
@@ -84,8 +87,8 @@ export class BackupFiles {
   /** Restores the backup into an HSM in state `restoring`. */
   async restore(link: HostLink, backupId: string, clusterCertificate: string): Promise<void> {
     const blob = await this.#read(backupId);
-    for (let offset = 0; offset < blob.length; offset += PART)
-      await link.call('writeBackup', { part: blob.subarray(offset, offset + PART) });
+    for (let offset = 0; offset < blob.length; offset += BACKUP_PART_SIZE)
+      await link.call('writeBackup', { part: blob.subarray(offset, offset + BACKUP_PART_SIZE) });
     await link.call('restore', { clusterCertificate });
   }
 

@@ -11,7 +11,7 @@ import type { Commits } from '../hosts/last-commit.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { HsmLink } from '../hsm/protocol/link.ts';
 import { type BackupTargetKind, backupTargets } from './backup-target.ts';
-import { type HsmStatus, leaderMessages, type PeerRoute, toFront, toHost } from './messages.ts';
+import { type HsmStatus, leaderMessages, type PeerRoute, toApiProcess, toHost } from './messages.ts';
 
 type ToHost = typeof toHost;
 export type HostMessageName = keyof ToHost;
@@ -125,7 +125,7 @@ export class HostClient {
     const replaced = this.#link;
     this.#forgetLink();
     replaced?.close();
-    const routes = routesOf(toFront, {
+    const routes = routesOf(toApiProcess, {
       status: (status) => {
         this.#received({ ...status, identity: Buffer.from(status.identity) });
         return {};

@@ -19,7 +19,7 @@ const besideData = (data: string): string => `${data}-hsm-files`;
 /**
  * Returns the configured home. A node of a high-availability cluster runs no HSMs, and gets the data folder.
  */
-export const wantedHsmHome = ({ data, hsmFiles, store }: Places): string =>
+export const desiredHsmHome = ({ data, hsmFiles, store }: Places): string =>
   store === null ? (hsmFiles ?? besideData(data)) : data;
 
 /**
@@ -28,7 +28,7 @@ export const wantedHsmHome = ({ data, hsmFiles, store }: Places): string =>
  */
 export function findHsmHome(places: Places): string {
   const { data } = places;
-  const wanted = wantedHsmHome(places);
+  const wanted = desiredHsmHome(places);
   return wanted === data ? data : ([wanted, besideData(data)].find(isHome) ?? data);
 }
 

@@ -23,7 +23,7 @@ import { type Device, deviceDigest } from './devices.ts';
 import { eraseHsmFiles, hsmBackupsPath, hsmFolders, IMAGE_BACKUP_ID } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
 import { Images } from './images.ts';
-import { type HsmStatus, leaderMessages, type RunRequest, toFront, toHost } from './messages.ts';
+import { type HsmStatus, leaderMessages, type RunRequest, toApiProcess, toHost } from './messages.ts';
 import { PeerSockets } from './peer-sockets.ts';
 import { RollbackMarks } from './rollback-marks.ts';
 
@@ -77,9 +77,9 @@ export class Host {
    */
   readonly #removed = new Set<string>();
   /** The connections of the server's nodes. */
-  readonly #nodes = new Set<HsmLink<typeof toFront>>();
+  readonly #nodes = new Set<HsmLink<typeof toApiProcess>>();
   /** The connection that made the latest `claim`. */
-  #leader: HsmLink<typeof toFront> | undefined;
+  #leader: HsmLink<typeof toApiProcess> | undefined;
   #areClientsPaused = false;
 
   constructor(options: HostOptions) {
@@ -165,7 +165,7 @@ export class Host {
         return {};
       },
     });
-    const link: HsmLink<typeof toFront> = new HsmLink(socket, toFront, {
+    const link: HsmLink<typeof toApiProcess> = new HsmLink(socket, toApiProcess, {
       routes: routes.map((route) =>
         route && LEADER_CODES.has(route.code) ? this.#fenced(route, () => link) : route,
       ),
@@ -189,7 +189,7 @@ export class Host {
     for (const broker of this.#brokers.values()) broker.kill();
   }
 
-  #fenced(route: Route, link: () => HsmLink<typeof toFront>): Route {
+  #fenced(route: Route, link: () => HsmLink<typeof toApiProcess>): Route {
     const handle = (request: unknown): unknown => {
       if (this.#leader !== link()) throw new HsmError('not-allowed', 'another node of the server leads');
       return route.handle(request);
@@ -366,6 +366,6 @@ export class Host {
  * Sends a status report to a node. A node that does not answer is disconnected, so that it asks again instead
  * of keeping an outdated status.
  */
-function sendStatus(node: HsmLink<typeof toFront>, status: HsmStatus): void {
+function sendStatus(node: HsmLink<typeof toApiProcess>, status: HsmStatus): void {
   node.call('status', status).catch(() => node.close());
 }

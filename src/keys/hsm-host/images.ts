@@ -12,7 +12,7 @@ import { assertDefined } from '../../base/ids.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 import { originOfBackup } from '../hsm/client/backup-header.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
-import { type BackupFiles, PART } from './backup-files.ts';
+import { BACKUP_PART_SIZE, type BackupFiles } from './backup-files.ts';
 import { type BackupTarget, backupTargets } from './backup-target.ts';
 import type { HostReply, HostRequest } from './client.ts';
 import type { HostedHsm } from './hosted-hsm.ts';
@@ -84,8 +84,8 @@ export class Images {
   read({ hsmId, offset }: HostRequest<'readImage'>): HostReply<'readImage'> {
     const image = this.#unread.get(hsmId);
     if (image === undefined) throw new HsmError('not-found', `there is no image of ${hsmId}`);
-    if (offset + PART >= image.length) this.#unread.delete(hsmId);
-    return { part: image.subarray(offset, offset + PART) };
+    if (offset + BACKUP_PART_SIZE >= image.length) this.#unread.delete(hsmId);
+    return { part: image.subarray(offset, offset + BACKUP_PART_SIZE) };
   }
 
   /** Accepts one part of a backup from the server, and writes the file after the last part. */

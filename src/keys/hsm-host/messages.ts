@@ -217,7 +217,7 @@ export const leaderMessages: readonly (keyof typeof toHost)[] = [
 ];
 
 /** The requests that the host sends to the API process. */
-export const toFront = {
+export const toApiProcess = {
   status: define(1, statusOf, empty),
 } as const;
 

@@ -14,7 +14,7 @@ import {
 } from './certificates.ts';
 import { certificationOf, certify, isCurrent, keyCertificates, newClusterKey } from './cluster-key.ts';
 import { kinds, OWN_KINDS, type ValueOf } from './files/objects.ts';
-import type { Facts } from './files/store.ts';
+import type { StoreMetadata } from './files/store.ts';
 import type { Change, Vault } from './files/vault.ts';
 import { signHandover } from './members/approval.ts';
 import { newUnlockCode } from './operations/cluster.ts';
@@ -26,7 +26,7 @@ import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 import { newUser } from './users/users.ts';
 
 type NewCluster = ValueOf<'cluster'>;
-type Locked = Pick<Facts, 'lockedKey' | 'lockedCertificate'>;
+type Locked = Pick<StoreMetadata, 'lockedKey' | 'lockedCertificate'>;
 
 /**
  * Returns a function that wraps a key for each credential that may open it: the valid unlock codes, and the
@@ -47,7 +47,7 @@ function opensWith({ mode, unlockKey, formerUnlockKey }: NewCluster): Buffer {
   return createHash('sha256').update(facts.join('/')).digest();
 }
 
-const factsFor = (ids: HsmIds, cluster: NewCluster, locked: Locked): Omit<Facts, 'wraps'> => ({
+const factsFor = (ids: HsmIds, cluster: NewCluster, locked: Locked): Omit<StoreMetadata, 'wraps'> => ({
   ...ids,
   ...locked,
   opensWith: opensWith(cluster),

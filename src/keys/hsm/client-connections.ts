@@ -172,7 +172,7 @@ export class ClientConnections {
     const proof = new CodeProof();
     const idle = setTimeout(() => {
       if (session !== undefined) return;
-      if (link.underWay > 0) idle.refresh();
+      if (link.inFlight > 0) idle.refresh();
       else link.close();
     }, IDLE_MS).unref();
     /** Ends the session. The connection then counts as unauthenticated again. */

@@ -95,7 +95,8 @@ function hostLink(
       machine.hasReplica = hasReplica;
       return {};
     },
-    setDiskLow: ({ isLow }) => done(() => machine.audit?.setRationed(isLow, new StoreFile(descriptors.log))),
+    setDiskLow: ({ isLow }) =>
+      done(() => machine.audit?.setRateLimited(isLow, new StoreFile(descriptors.log))),
     pauseClients: ({ isPaused }) => done(() => clients.setPaused(isPaused)),
     recheckOthers: ({ others }) => done(() => machine.activateIfCaughtUp(others)),
     backup: () => machine.backup(),

@@ -5,7 +5,7 @@ import { spkiOfKey } from './certificates.ts';
 import type { HostReply } from './client/host-link.ts';
 import type { Superblock } from './files/superblock.ts';
 import type { ExportReceipts } from './keys/export-receipts.ts';
-import { wasOutside } from './keys/keys.ts';
+import { mayBeKnownOutside } from './keys/keys.ts';
 import type { HsmParts } from './lifecycle.ts';
 import type { Hsm } from './operations/operation.ts';
 import { type HsmState, hsmStates } from './protocol/values.ts';
@@ -28,11 +28,11 @@ interface StatusSources {
 }
 
 /** Returns the `exports` count of the status. The server reads the export receipts whenever it changes. */
-const toRecord = ({ hsm: { vault }, receipts }: Hsm): number =>
+const exportsCount = ({ hsm: { vault }, receipts }: Hsm): number =>
   vault.count('export') +
   vault.removed('export').length +
   receipts.removable().size +
-  [...vault.entries('key')].filter(([, key]) => wasOutside(key)).length;
+  [...vault.entries('key')].filter(([, key]) => mayBeKnownOutside(key)).length;
 
 /**
  * Builds the reply to `describe`. Fields that need the vault are empty or zero while no keys are in memory.
@@ -58,7 +58,7 @@ export function describe(
     online: parts?.peers.live ?? [],
     users: hsm?.vault.count('user') ?? 0,
     keys: hsm?.vault.count('key') ?? 0,
-    exports: open === undefined ? exports.kept : toRecord(open),
+    exports: open === undefined ? exports.kept : exportsCount(open),
     activated: (hsm?.cluster.unlockKey.length ?? 0) > 0,
     deviceProblem,
     audit: parts?.audit.head ?? { sequence: 0, hash: '' },

@@ -6,7 +6,7 @@ import { dirname } from 'node:path';
 import { SealError } from './file/error.ts';
 import type { SealFileSettings } from './program.ts';
 import { ServerSeal } from './server-seal.ts';
-import { type SealState, slotInWords } from './state.ts';
+import { type SealState, slotDescription } from './state.ts';
 
 /** Returns the decrypted Shamir shares that are available for this seal. */
 export type FindShares = (state: SealState) => Promise<readonly string[]>;
@@ -17,7 +17,7 @@ export type FindShares = (state: SealState) => Promise<readonly string[]>;
  * @param data The folder in which a refused PIN is recorded. It defaults to the seal's folder, because there
  *   is no data folder before a restore.
  */
-export async function tryToOpen(
+export async function tryUnseal(
   settings: SealFileSettings,
   findShares: FindShares,
   data = dirname(settings.seal),
@@ -30,7 +30,7 @@ export async function tryToOpen(
 }
 
 /**
- * Like `tryToOpen`, but rejects with SealError if no slot unseals. The error's message begins with `need`.
+ * Like `tryUnseal`, but rejects with SealError if no slot unseals. The error's message begins with `need`.
  */
 export async function requireOpenSeal(
   settings: SealFileSettings,
@@ -38,11 +38,11 @@ export async function requireOpenSeal(
   need: string,
   data?: string,
 ): Promise<ServerSeal> {
-  const seal = await tryToOpen(settings, findShares, data);
+  const seal = await tryUnseal(settings, findShares, data);
   if (seal.isOpen) return seal;
   const slots = seal.describe().Slots.map((slot) => {
     const problem = slot.Kind === 'quorum' ? 'name the file of each with --share' : slot.Problem;
-    return `\n  ${slotInWords(slot)}: ${problem}`;
+    return `\n  ${slotDescription(slot)}: ${problem}`;
   });
   throw new SealError('refused', `${need}, and no slot opened ${settings.seal}:${slots.join('')}`);
 }

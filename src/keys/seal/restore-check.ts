@@ -6,10 +6,10 @@
 import { existsSync } from 'node:fs';
 import { SealError } from './file/error.ts';
 import { opensDomainState } from './file/opens-domain.ts';
-import { type FindShares, tryToOpen } from './offline-unseal.ts';
+import { type FindShares, tryUnseal } from './offline-unseal.ts';
 import type { SealFileSettings } from './program.ts';
 import { retiredPath, type ServerSeal } from './server-seal.ts';
-import type { SealedPoint } from './state.ts';
+import type { SealedRecoveryPoint } from './state.ts';
 
 /**
  * Rejects with SealError if the seal cannot decrypt the recovery point. A restore from a folder needs no
@@ -19,11 +19,11 @@ import type { SealedPoint } from './state.ts';
  */
 export async function requireSealOpens(
   settings: SealFileSettings,
-  point: SealedPoint,
+  point: SealedRecoveryPoint,
   findShares: FindShares,
 ): Promise<'opens' | 'absent' | 'closed'> {
   if (!existsSync(settings.seal)) return 'absent';
-  const seal = await tryToOpen(settings, findShares);
+  const seal = await tryUnseal(settings, findShares);
   await requireOpensPoint(settings, seal, point);
   return seal.isOpen ? 'opens' : 'closed';
 }
@@ -32,7 +32,7 @@ export async function requireSealOpens(
 export async function requireOpensPoint(
   settings: SealFileSettings,
   seal: ServerSeal,
-  point: SealedPoint,
+  point: SealedRecoveryPoint,
 ): Promise<void> {
   if (mayOpen(seal, point)) return;
   throw new SealError(
@@ -42,11 +42,11 @@ export async function requireOpensPoint(
 }
 
 /** Looks for the right seal among those that a rotation leaves side by side. */
-async function findAdvice(settings: SealFileSettings, point: SealedPoint): Promise<string> {
+async function findAdvice(settings: SealFileSettings, point: SealedRecoveryPoint): Promise<string> {
   const current = settings.seal.replace(/\.generation-\d+$/, '');
   for (const path of [current, retiredPath(current, point.generation)]) {
     if (path === settings.seal || !existsSync(path)) continue;
-    const other = await tryToOpen({ ...settings, seal: path }, async () => []);
+    const other = await tryUnseal({ ...settings, seal: path }, async () => []);
     if (mayOpen(other, point))
       return `${path} ${other.isOpen ? 'does' : 'is of the right generation'}: name it with --seal`;
   }
@@ -57,7 +57,7 @@ async function findAdvice(settings: SealFileSettings, point: SealedPoint): Promi
  * Returns whether the seal decrypts the recovery point or, if it is still sealed, has a suitable generation.
  * A seal of the next generation also has the former root key, until its rotation is complete.
  */
-function mayOpen(seal: ServerSeal, { generation, time, domainState }: SealedPoint): boolean {
+function mayOpen(seal: ServerSeal, { generation, time, domainState }: SealedRecoveryPoint): boolean {
   if (seal.isOpen) return opensDomainState(seal.keys(), domainState);
   const { Generation, Rotated } = seal.describe();
   const isRotating = Rotated === undefined || Date.parse(Rotated) <= time;

@@ -116,7 +116,7 @@ export type SealReply = SealState & { readonly BackupKey?: BackupKey };
 export type CallSeal = (request: SealRequest) => Promise<SealReply>;
 
 /** Describes a slot, as in "2 of ana, ben, cho". */
-export function slotInWords({ Kind, Threshold, Custodians = [] }: NewSlot): string {
+export function slotDescription({ Kind, Threshold, Custodians = [] }: NewSlot): string {
   if (Kind === 'file') return 'anyone who can read the seal';
   if (Kind === 'quorum') return `${Threshold} of ${Custodians.map(({ Name }) => Name).join(', ')}`;
   return Kind === 'command'
@@ -153,15 +153,16 @@ export function waitingFor({ Slots, KeyHost }: SealState): string {
  * Whether the current seal, an earlier version of it since the last rotation, or another seal file has its
  * key in plaintext.
  */
-const hasKeyInClear = (state: SealState): boolean => openingSlots(state).some(({ Kind }) => Kind === 'file');
+const hasPlaintextKey = (state: SealState): boolean =>
+  openingSlots(state).some(({ Kind }) => Kind === 'file');
 
 /**
  * Whether the seal in `folder`, an earlier one there, or a removed slot leaves a root key in plaintext in
  * that folder.
  */
-export const hasKeyInClearIn = (folder: string, state: SealState): boolean =>
+export const hasPlaintextKeyIn = (folder: string, state: SealState): boolean =>
   dirname(state.Path) === folder
-    ? hasKeyInClear(state)
+    ? hasPlaintextKey(state)
     : otherSeals(state).some(
         ({ Path, Slots }) => dirname(Path) === folder && Slots.some(({ Kind }) => Kind === 'file'),
       );
@@ -184,7 +185,7 @@ export const openingSlots = (state: SealState) => [
 ];
 
 /** The part of a recovery point that the seal must decrypt for a restored server to start. */
-export interface SealedPoint {
+export interface SealedRecoveryPoint {
   readonly generation: number;
   /** Milliseconds since the Unix epoch. */
   readonly time: number;

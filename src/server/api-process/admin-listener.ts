@@ -12,7 +12,7 @@ import type { ListenAddress } from '../settings/settings.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
 import { startMetrics } from './metrics.ts';
 import { createPeerCheck, WAITING_PROBE } from './peers.ts';
-import type { MonitoredFront } from './stages.ts';
+import type { MonitoredApiProcess } from './stages.ts';
 
 const MAX_CONNECTIONS = 256;
 const TIMEOUT_MS = 10_000;
@@ -27,7 +27,7 @@ const plain = (status: number, text: string): Reply => ({
 /** Starts the listener, and resolves with its URL. Rejects with ListenError. */
 export async function startAdminListener(
   address: ListenAddress,
-  monitoring: MonitoredFront,
+  monitoring: MonitoredApiProcess,
 ): Promise<string> {
   const handler = createHandler(monitoring);
   const listen = async (where: ListenOptions): Promise<number> => {
@@ -44,7 +44,7 @@ export async function startAdminListener(
   return localEndpoint(address.host, port, 'http');
 }
 
-function createHandler(monitoring: MonitoredFront): RequestListener {
+function createHandler(monitoring: MonitoredApiProcess): RequestListener {
   const { monitor, health, log, settings } = monitoring;
   const collect = startMetrics(monitoring);
   const isAnotherAnswering = settings.adminPeers && createPeerCheck(settings.adminPeers);

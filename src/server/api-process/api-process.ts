@@ -36,7 +36,7 @@ import type { EnginePairs } from './engines.ts';
 import { startListening } from './listeners.ts';
 import { RepairedError, repairAfter } from './repair-at-start.ts';
 import { startServices } from './services.ts';
-import type { OpenFront, Opening, ServingFront } from './stages.ts';
+import type { OpenApiProcess, Opening, ServingApiProcess } from './stages.ts';
 import { openStoreAndJournal } from './store-and-journal.ts';
 import { openEngines, unseal } from './unseal.ts';
 
@@ -57,7 +57,7 @@ export interface Siblings {
 }
 
 /** A running API process. It owns every resource that `start` opened, until `stop` closes them. */
-export class Front {
+export class ApiProcess {
   readonly addresses: Addresses;
   readonly #listeners: readonly HttpListener[];
   readonly #cleanStop: CleanStop;
@@ -67,13 +67,13 @@ export class Front {
   private constructor(
     addresses: Addresses,
     listeners: readonly HttpListener[],
-    { backups, databaseWatch }: ServingFront,
+    { backups, databaseWatch }: ServingApiProcess,
     closing: AsyncDisposableStack,
   ) {
     this.addresses = addresses;
     this.#listeners = listeners;
     this.#cleanStop = backups.cleanStop;
-    this.#stopOutlastingOutages = databaseWatch.outlastOutages();
+    this.#stopOutlastingOutages = databaseWatch.retryDuringOutages();
     this.#closing = closing;
   }
 
@@ -87,8 +87,8 @@ export class Front {
     live: LiveSettings,
     { pairs, hsmHost, volumeHost, seal, halt, restart, crash, wasServing }: Siblings,
     log: Log,
-    drill?: (restored: ServingFront) => Promise<void>,
-  ): Promise<Front | undefined> {
+    drill?: (restored: ServingApiProcess) => Promise<void>,
+  ): Promise<ApiProcess | undefined> {
     await using closing = new AsyncDisposableStack();
     const opening: Opening = {
       settings: live.current,
@@ -124,7 +124,7 @@ export class Front {
       const backup = Promise.withResolvers<Backup | undefined>();
       using _ = { [Symbol.dispose]: () => backup.resolve(undefined) };
       // The settings that custodians approved are known only now.
-      const open: OpenFront = { ...opening, ...storage, ...unsealed, settings: live.current };
+      const open: OpenApiProcess = { ...opening, ...storage, ...unsealed, settings: live.current };
       const membership = await database.join(open, backup.promise);
       const serving = await startServices({ ...open, membership }, hsmHost, volumeHost).catch(
         async (error: unknown) => {
@@ -137,12 +137,12 @@ export class Front {
         await drill(serving);
         return undefined;
       }
-      if (await serving.scrub.mendHold()) throw new RepairedError();
+      if (await serving.scrub.repairInRecoveryMode()) throw new RepairedError();
       const { addresses, listeners } = await startListening(serving);
       watchRows(open);
       serving.scrub.run(restart);
       void database.restartNeeded?.then(crash);
-      return new Front(addresses, listeners, serving, closing.move());
+      return new ApiProcess(addresses, listeners, serving, closing.move());
     } catch (error) {
       // A drill must show the backup as it is.
       throw drill === undefined ? await repairAfter(error, { ...opening, ...storage, ...engines }) : error;

@@ -9,7 +9,7 @@ import { repeat } from '../../base/scheduling/repeat.ts';
 import type { BackupDeployment } from '../backup/deployment.ts';
 import { PROGRESS_ROW, progressTable } from '../backup/nodes/records.ts';
 import { listBackups } from '../backup/record.ts';
-import { isHeld, storeHold } from '../backup/stored-recovery-mode.ts';
+import { isHeld, storeRecoveryMode } from '../backup/stored-recovery-mode.ts';
 import { BRIEF_WAIT_MS, LEADER_WAIT_MS, STALL_MS } from '../backup/write/deadlines.ts';
 import { listGaps } from '../history/gaps.ts';
 
@@ -21,7 +21,7 @@ export const singleServerBackup: BackupDeployment = {
   isSnapshotRunningElsewhere: async () => false,
   recoverSnapshots: (recover) => recover(),
   isHeld,
-  hold: storeHold,
+  hold: storeRecoveryMode,
   isRecordedLoss: async () => false,
   leaderProgress: async () => undefined,
   othersMayPromote: false,

@@ -23,24 +23,24 @@ import { type Gap, recordGap } from '../history/gaps.ts';
 import { isAlive } from '../platform/database/nodes.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { Election } from '../platform/jobs/election.ts';
-import { carryOut, openForRestore } from '../recovery/apply-choice.ts';
+import { applyRecoveryChoice, openForRestore } from '../recovery/apply-choice.ts';
 import type { ReconcilerParts } from '../recovery/newest-point.ts';
 import { NodeHistory } from '../recovery/node-history.ts';
 import { Reconciler } from '../recovery/reconciler.ts';
 import { readChoice } from '../recovery/recovery-mode.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { waitForRestore } from './postgres.ts';
-import { heldFront } from './recovery-mode.ts';
-import type { OpenFront, StoreAndJournal } from './stages.ts';
+import { recoveryModeApiProcess } from './recovery-mode.ts';
+import type { OpenApiProcess, StoreAndJournal } from './stages.ts';
 
-type GateFront = StartContext &
+type GateApiProcess = StartContext &
   Pick<StoreAndJournal, 'tables' | 'node' | 'historyFile'> & {
     readonly seal: CallSeal;
     readonly engine: Engine;
   };
 
 const POLL_MS = 100;
-const HELD_POLL_MS = 1000;
+const RECOVERY_MODE_POLL_MS = 1000;
 const ADVANCE_MS = 1000;
 
 /**
@@ -48,20 +48,20 @@ const ADVANCE_MS = 1000;
  * the repository is reached before their first use.
  */
 async function openParts(
-  front: GateFront,
+  apiProcess: GateApiProcess,
   postgres: PostgresStore,
   closing: AsyncDisposableStack,
 ): Promise<ReconcilerParts> {
-  const { settings, seal } = front;
+  const { settings, seal } = apiProcess;
   // The statements of a running node wait for this check.
   const database = postgres.database.onGated
     ? closing.adopt(postgres.gate.connect(), (open) => open.close())
     : postgres.database;
-  if (settings.backup === null) return { ...front, postgres, database, repository: undefined };
+  if (settings.backup === null) return { ...apiProcess, postgres, database, repository: undefined };
   const place = { path: settings.backup, bucket: await repositoryBucket(settings, seal) };
   const child = closing.adopt(repositoryProcess(place), (open) => open.kill());
   const files = accessThrough(child, new AbortController().signal);
-  return { ...front, postgres, database, repository: { path: place.path, files } };
+  return { ...apiProcess, postgres, database, repository: { path: place.path, files } };
 }
 
 /**
@@ -70,22 +70,22 @@ async function openParts(
  * @returns The gap (a loss of events) that has yet to be recorded in the audit log, or null.
  */
 export async function passGate(
-  front: GateFront,
+  apiProcess: GateApiProcess,
   postgres: PostgresStore,
   wasServing: boolean,
 ): Promise<Gap | null> {
-  const { settings, log, node, historyFile } = front;
+  const { settings, log, node, historyFile } = apiProcess;
   await using closing = new AsyncDisposableStack();
-  const parts = await openParts(front, postgres, closing);
+  const parts = await openParts(apiProcess, postgres, closing);
   const { history, nodes = [] } = historyFile.content;
   const reconciler = new Reconciler(parts, { node, history, nodes, wasServing });
   let failure: string | undefined;
-  for (let held = closing.use(heldFront(settings, log)); ; ) {
+  for (let held = closing.use(recoveryModeApiProcess(settings, log)); ; ) {
     const choice = await readChoice(settings.data);
     if (choice !== undefined) {
       failure = undefined;
       held.forgetFailure();
-      await carryOut(choice, settings.data, parts).catch((error: unknown) => {
+      await applyRecoveryChoice(choice, settings.data, parts).catch((error: unknown) => {
         if (!(error instanceof BackupError) || !held.isShown) throw error;
         failure = error.message;
       });
@@ -93,7 +93,7 @@ export async function passGate(
     if (await awaitsRestore(settings.data, parts.database)) {
       await held[Symbol.asyncDispose]();
       await waitForRestore(postgres.database, settings, log);
-      held = closing.use(heldFront(settings, log));
+      held = closing.use(recoveryModeApiProcess(settings, log));
     }
     const restore = await readPendingRestore(settings.data);
     const outcome = (restore && (await openForRestore(restore, parts))) ?? (await reconciler.attempt());
@@ -104,7 +104,7 @@ export async function passGate(
       return outcome.gap;
     }
     if (outcome.is === 'held') await held.show({ ...outcome.hold, failure });
-    await delay(outcome.is === 'held' ? HELD_POLL_MS : POLL_MS);
+    await delay(outcome.is === 'held' ? RECOVERY_MODE_POLL_MS : POLL_MS);
   }
 }
 
@@ -113,12 +113,12 @@ export async function passGate(
  * the check within this process whenever the database has restarted.
  */
 export async function watchGate(
-  front: OpenFront & { readonly election: Election; readonly backedUp: () => Promise<unknown> },
+  apiProcess: OpenApiProcess & { readonly election: Election; readonly backedUp: () => Promise<unknown> },
   postgres: PostgresStore,
   gap: Gap | null,
 ): Promise<NodeHistory> {
-  const { log, closing, rows, events, clock, election, historyFile: file, node } = front;
-  const { journal } = front.audit;
+  const { log, closing, rows, events, clock, election, historyFile: file, node } = apiProcess;
+  const { journal } = apiProcess.audit;
   if (gap !== null) {
     log.warn('the database has lost events', { ...gap });
     await recordGap(gap, postgres.database, rows, events);
@@ -127,13 +127,13 @@ export async function watchGate(
     const { nodes, time } = election.roster;
     return nodes.filter(({ value }) => isAlive(value, time)).map(({ id }) => id);
   };
-  const parts = { file, postgres, journal, rowLog: front.freshRows.log, rows, clock, liveNodes };
-  const history = await NodeHistory.begin({ ...parts, backedUp: front.backedUp });
+  const parts = { file, postgres, journal, rowLog: apiProcess.freshRows.log, rows, clock, liveNodes };
+  const history = await NodeHistory.begin({ ...parts, backedUp: apiProcess.backedUp });
 
   async function check(): Promise<string | undefined> {
     await using opened = new AsyncDisposableStack();
     const own = { node, wasServing: true, nodes: [...(file.content.nodes ?? []), ...liveNodes()] };
-    const reaching = await openParts(front, postgres, opened);
+    const reaching = await openParts(apiProcess, postgres, opened);
     const isContinuedBy = journal.isContinuedBy.bind(journal);
     const reconciler = new Reconciler(reaching, {
       ...own,

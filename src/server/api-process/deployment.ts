@@ -21,13 +21,13 @@ import type { BlockJournal } from '../platform/audit/journal/journal.ts';
 import type { JournalStore } from '../platform/audit/journal/store.ts';
 import type { RowState, Store } from '../platform/database/contract.ts';
 import type { Leadership } from '../platform/database/leader.ts';
-import type { FrontRows } from '../platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../platform/database/rows-contract.ts';
 import type { Domain } from '../rotation/domain-keys/domain.ts';
 import type { RotationGuard } from '../rotation/rotate-at-start.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { Membership } from './membership.ts';
-import type { ImportingFront } from './restored-log.ts';
-import type { CommonSettings, Engines, OpenFront, Opening, StoreAndJournal } from './stages.ts';
+import type { ImportingApiProcess } from './restored-log.ts';
+import type { CommonSettings, Engines, OpenApiProcess, Opening, StoreAndJournal } from './stages.ts';
 
 export interface Deployment {
   /** Returns the clients for the HSM hosts on this machine. `request` asks the supervisor for a socket. */
@@ -70,21 +70,21 @@ export interface OpenDatabase {
   /** If the seal is being rotated, waits until no other API process is performing the rotation. */
   lockRotation(seal: CallSeal): Promise<void>;
   /** Resolves when the database is known not to have lost any commit that this process has seen. */
-  admit(front: Opening & StoreAndJournal & Engines, wasServing: boolean): Promise<void>;
+  admit(apiProcess: Opening & StoreAndJournal & Engines, wasServing: boolean): Promise<void>;
 
   /** From now on, commits fail once another API process has ended this generation of the seal. */
   fenceSeal(generation: number): void;
   /** Moves the journal that a restore has left into the journal's store. */
-  importRestoredLog(front: ImportingFront): Promise<void>;
+  importRestoredLog(apiProcess: ImportingApiProcess): Promise<void>;
   /** Keeps the cached rows and the domain state up to date with the changes of other API processes. */
-  followOthers(freshRows: FreshRows, rows: FrontRows, domain: Domain): void;
+  followOthers(freshRows: FreshRows, rows: ApiProcessRows, domain: Domain): void;
   /** `ownRoots` are the attestation roots that this API process was given, in PEM. */
-  shareSettings(rows: FrontRows, ownRoots: string | undefined): Promise<CommonSettings>;
+  shareSettings(rows: ApiProcessRows, ownRoots: string | undefined): Promise<CommonSettings>;
   readonly rotation: RotationGuard;
 
   /**
    * Joins the other users of the database. `backup` resolves once the services have started, or with
    * undefined if they fail or have none.
    */
-  join(front: OpenFront, backup: Promise<Backup | undefined>): Promise<Membership>;
+  join(apiProcess: OpenApiProcess, backup: Promise<Backup | undefined>): Promise<Membership>;
 }

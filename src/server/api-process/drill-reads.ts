@@ -18,10 +18,10 @@ import {
   isDestroyedMaterial,
   keyTable,
   kmsService,
+  LegalOrderKeys,
   materialTable,
-  OrderKeys,
 } from '../services/kms/index.ts';
-import type { ServingFront } from './stages.ts';
+import type { ServingApiProcess } from './stages.ts';
 
 const REPORT_MS = 200;
 /** The names under which the items of each resource type are counted. Other types use the type's name. */
@@ -65,13 +65,14 @@ class Counter {
 }
 
 /** Reads everything on a restored server. It reports the counts so far, and finally the complete ones. */
-export async function readAll(front: ServingFront, report: Report): Promise<void> {
-  await requireCurrentRows(front);
+export async function readAll(apiProcess: ServingApiProcess, report: Report): Promise<void> {
+  await requireCurrentRows(apiProcess);
   const counter = new Counter(report);
-  await openKeys(front, counter);
-  const keys = new OrderKeys(await front.host.use(kmsService), front.clock);
-  for (const { definition, started } of front.host.running)
-    for (const type of definition.resources) await readResources(front, { type, started, keys }, counter);
+  await openKeys(apiProcess, counter);
+  const keys = new LegalOrderKeys(await apiProcess.host.use(kmsService), apiProcess.clock);
+  for (const { definition, started } of apiProcess.host.running)
+    for (const type of definition.resources)
+      await readResources(apiProcess, { type, started, keys }, counter);
   report(counter.counts, true);
 }
 
@@ -79,7 +80,7 @@ export async function readAll(front: ServingFront, report: Report): Promise<void
  * Rejects if rows contradict the audit log. Such a server still starts and decrypts, but does not serve the
  * tenants who need those rows.
  */
-async function requireCurrentRows({ freshRows }: ServingFront): Promise<void> {
+async function requireCurrentRows({ freshRows }: ServingApiProcess): Promise<void> {
   if (freshRows.mode === 'held' || (await freshRows.compare()).length > 0)
     throw new Error('its rows contradict its audit log. On the live server, run: lockholm recover');
 }
@@ -88,7 +89,7 @@ async function requireCurrentRows({ freshRows }: ServingFront): Promise<void> {
  * Checks every wrapped key (token). Re-encrypting a token authenticates it, whatever the kind and state of
  * its key. The result is not stored.
  */
-async function openKeys({ rows, tables, engine }: ServingFront, counter: Counter): Promise<void> {
+async function openKeys({ rows, tables, engine }: ServingApiProcess, counter: Counter): Promise<void> {
   for (const table of tokenTables(tables))
     for await (const row of scanAll(rows, table, ''))
       await counter.attempt(
@@ -105,8 +106,8 @@ async function openKeys({ rows, tables, engine }: ServingFront, counter: Counter
 }
 
 async function readResources(
-  { rows }: ServingFront,
-  { type, started, keys }: Readonly<{ type: ResourceType<object>; started: unknown; keys: OrderKeys }>,
+  { rows }: ServingApiProcess,
+  { type, started, keys }: Readonly<{ type: ResourceType<object>; started: unknown; keys: LegalOrderKeys }>,
   counter: Counter,
 ): Promise<void> {
   const { disclosure } = type;
@@ -135,7 +136,7 @@ export const ownerOf = (keyArn: string): AccountId =>
   assertDefined(parseKmsArn(keyArn), 'ARN of a key').account;
 
 /** Names the kind of key, if it is one that a drill cannot use. */
-async function findObstacle(keys: OrderKeys, protection: Protection): Promise<string | undefined> {
+async function findObstacle(keys: LegalOrderKeys, protection: Protection): Promise<string | undefined> {
   if (protection.by !== 'kms') return protection.by === 'customer' ? 'keys of clients (SSE-C)' : undefined;
   const obstacle = await keys.obstacle(ownerOf(protection.keyArn), protection.keyArn, protection.materialId);
   if (obstacle === undefined) return undefined;

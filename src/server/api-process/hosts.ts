@@ -12,11 +12,11 @@ import { VolumeClient } from '../../keys/volume-host/client.ts';
 import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
 import { outsideTerm } from '../platform/database/leader.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
-import { admitHost, recordHostKey } from '../services/ec2/index.ts';
+import { enrollVolumeHost, recordHostKey } from '../services/ec2/index.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { HsmHostSetting } from '../settings/values.ts';
-import type { Hosts, JoinedFront } from './stages.ts';
+import type { Hosts, JoinedApiProcess } from './stages.ts';
 
 /** Combines the local and the remote HSM hosts. `local` are the clients for the hosts on this machine. */
 export function createHsmHosts(settings: Settings, local: readonly HostClient[], log: Log): HsmHosts {
@@ -46,7 +46,7 @@ export function remoteVolumeHost(
   { volumeHost: address, volumeHostKey: keyFile }: Settings,
   rows: Rows,
   commits: Commits | undefined,
-  { log, clock }: Pick<JoinedFront, 'log' | 'clock'>,
+  { log, clock }: Pick<JoinedApiProcess, 'log' | 'clock'>,
 ) {
   if (address === null) return undefined;
   // While a change of the setting awaits the custodians' approval, this is not the address whose key was
@@ -63,7 +63,7 @@ export function remoteVolumeHost(
   }
   async function admit(id: string, name: string): Promise<void> {
     const usedKey = keyId;
-    await admitHost(rows, id, name, clock.now());
+    await enrollVolumeHost(rows, id, name, clock.now());
     // Volumes must not wait for this record. Each ping tries again.
     await recordHostKey(rows, usedKey).catch((error: unknown) =>
       warn('volume-machine-key-not-recorded', { error }),
@@ -90,7 +90,7 @@ export function remoteVolumeHost(
  * `openHosts` is called.
  */
 export function useHosts(
-  { closing, membership }: JoinedFront,
+  { closing, membership }: JoinedApiProcess,
   hsmHost: HsmHosts,
   localVolumes: VolumeClient,
 ): Hosts {

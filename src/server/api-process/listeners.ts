@@ -37,7 +37,7 @@ import { rolesProtocol } from '../sign-in/roles.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
 import { startMonitoring } from './monitoring.ts';
 import { startOperator } from './operator.ts';
-import type { Listening, MonitoredFront, ServingFront } from './stages.ts';
+import type { Listening, MonitoredApiProcess, ServingApiProcess } from './stages.ts';
 import { startXksListener } from './xks-listener.ts';
 
 /** The heartbeat interval on the operator's socket. Commands time out after missing several heartbeats. */
@@ -45,11 +45,11 @@ const HEARTBEAT_MS = 5_000;
 const LOOPBACK = ['127.0.0.0/8', '::1'];
 
 /** Resolves when clients can connect and have the files that they need. */
-export async function startListening(front: ServingFront): Promise<Listening> {
-  const { settings, live, log, closing, rows, engine, events, pipeline, host, membership } = front;
+export async function startListening(apiProcess: ServingApiProcess): Promise<Listening> {
+  const { settings, live, log, closing, rows, engine, events, pipeline, host, membership } = apiProcess;
   const { data, listen } = settings;
   const region = settings.regions[0] ?? HOME_REGION;
-  const isHeld = front.freshRows.mode === 'held';
+  const isHeld = apiProcess.freshRows.mode === 'held';
   let endpoint = '';
   let isStarting = true;
   closing.defer(() => pipeline.throttled.flush());
@@ -57,18 +57,18 @@ export async function startListening(front: ServingFront): Promise<Listening> {
     live,
     log,
     database: membership.databaseAddress,
-    attestationRoots: front.custodians.attestationRoots,
+    attestationRoots: apiProcess.custodians.attestationRoots,
     extraAuthorities: process.env.NODE_EXTRA_CA_CERTS,
   });
   closing.defer(() => trust.close());
   const tls = trust.api;
-  if (settings.tls === 'auto' && !isHeld) await storeAuthority(data, rows, front.authenticator);
-  const monitoring = startMonitoring({ ...front, trust, isStarting: () => isStarting });
+  if (settings.tls === 'auto' && !isHeld) await storeAuthority(data, rows, apiProcess.authenticator);
+  const monitoring = startMonitoring({ ...apiProcess, trust, isStarting: () => isStarting });
   const { unready, degraded } = monitoring.monitor;
   const adminEndpoint = await listenForAdmin(monitoring);
   const common = { pipeline, log, unready, degraded };
   const ensure = ensureAccount(rows, events);
-  const signatures = authenticatorOf(front, ensure);
+  const signatures = authenticatorOf(apiProcess, ensure);
   const findRemote = (given?: string) =>
     remoteEndpoint(settings, {
       local: endpoint,
@@ -91,9 +91,9 @@ export async function startListening(front: ServingFront): Promise<Listening> {
   const initialise = () =>
     isHeld
       ? Promise.resolve()
-      : applyInitFile({ ...front, region, ensureAccount: ensure, exclusively: membership.exclusively });
-  if (front.domain.inForce.isDev && !settings.dev)
-    front.log.warn('this data folder was created with --dev, so never keep real data in it', {
+      : applyInitFile({ ...apiProcess, region, ensureAccount: ensure, exclusively: membership.exclusively });
+  if (apiProcess.domain.inForce.isDev && !settings.dev)
+    apiProcess.log.warn('this data folder was created with --dev, so never keep real data in it', {
       advice: 'Set up a new server: lockholm init',
     });
   const dev = settings.dev && [
@@ -124,7 +124,7 @@ export async function startListening(front: ServingFront): Promise<Listening> {
     region,
     readKeys: async () => ({
       ca: (await findRemote()).ca,
-      logKey: await findLogKey(front),
+      logKey: await findLogKey(apiProcess),
     }),
   });
   let webConsole: RunningConsole | undefined;
@@ -149,13 +149,13 @@ export async function startListening(front: ServingFront): Promise<Listening> {
 
   live.onChange = async () => {
     if (settings.tls === 'auto' && !isHeld && (await renewLocalAuthority(data)))
-      await storeAuthority(data, rows, front.authenticator);
+      await storeAuthority(data, rows, apiProcess.authenticator);
     trust.refresh();
-    await front.sharedSettings.publish();
-    await recordSettings(front, region);
+    await apiProcess.sharedSettings.publish();
+    await recordSettings(apiProcess, region);
   };
-  front.custodians.onAdopted(() => recordInForce(front, region));
-  if (!isHeld) await recordSettings(front, region);
+  apiProcess.custodians.onAdopted(() => recordInForce(apiProcess, region));
+  if (!isHeld) await recordSettings(apiProcess, region);
   closing.defer(await placeOperatorSocket(data, (path) => local.listen({ path })));
   await initialise();
   const used = await explainListenError(
@@ -164,7 +164,10 @@ export async function startListening(front: ServingFront): Promise<Listening> {
   );
   endpoint = localEndpoint(listen.host, used, tls === undefined ? 'http' : 'https');
   const { consoleSessions } = await host.use(lockholmService);
-  const links = new SigV4Verifier({ ...verifierParts(front), consoleSessions }, signaturePolicies(front));
+  const links = new SigV4Verifier(
+    { ...verifierParts(apiProcess), consoleSessions },
+    signaturePolicies(apiProcess),
+  );
   webConsole = await startConsole(live, network, links, roles);
   consoleSessions.url = webConsole?.url;
   const xks = await startXksListener(settings, network, trust, await host.use(xksService));
@@ -202,18 +205,18 @@ export async function startListening(front: ServingFront): Promise<Listening> {
  * Returns the public key of the audit log's checkpoints. A new server has no checkpoint yet. A login works
  * without the key, so a damaged tree does not stop it.
  */
-async function findLogKey({ tree }: ServingFront): Promise<string | undefined> {
+async function findLogKey({ tree }: ServingApiProcess): Promise<string | undefined> {
   return ((await tree.status()).checkpoint ?? (await tree.confirmed().catch(() => undefined)))?.key;
 }
 
 /** Returns the URL of `--admin-listen`, if that is set. Only then is the metrics library loaded. */
-async function listenForAdmin(monitoring: MonitoredFront): Promise<string | undefined> {
+async function listenForAdmin(monitoring: MonitoredApiProcess): Promise<string | undefined> {
   const { adminListen } = monitoring.settings;
   if (adminListen === null) return undefined;
   return (await import('./admin-listener.ts')).startAdminListener(adminListen, monitoring);
 }
 
-const verifierParts = ({ settings: { regions }, rows, engine, clock, domain }: ServingFront) => ({
+const verifierParts = ({ settings: { regions }, rows, engine, clock, domain }: ServingApiProcess) => ({
   rows,
   engine,
   clock,
@@ -221,34 +224,34 @@ const verifierParts = ({ settings: { regions }, rows, engine, clock, domain }: S
   ...(regions.length > 0 && { regions: new Set(regions) }),
 });
 
-const signaturePolicies = ({ host }: ServingFront) =>
+const signaturePolicies = ({ host }: ServingApiProcess) =>
   new Map(
     host.running.flatMap(({ definition: { name, signatures } }) =>
       signatures === 'standard' ? [] : [[name, signatures] as const],
     ),
   );
 
-function authenticatorOf(front: ServingFront, ensureAccount: EnsureAccount) {
-  const parts = verifierParts(front);
-  const policies = signaturePolicies(front);
-  const { dev, s3Domain: domains } = front.settings;
+function authenticatorOf(apiProcess: ServingApiProcess, ensureAccount: EnsureAccount) {
+  const parts = verifierParts(apiProcess);
+  const policies = signaturePolicies(apiProcess);
+  const { dev, s3Domain: domains } = apiProcess.settings;
   return dev
     ? new DevAuthenticator({ ...parts, ensureAccount, domains }, policies)
     : new SigV4Verifier(parts, policies);
 }
 
 /** Records the settings in force, and writes an audit event for those that await the custodians' approval. */
-async function recordSettings(front: ServingFront, region: Region): Promise<void> {
-  await recordInForce(front, region);
-  await front.custodians.recordHeldBack();
+async function recordSettings(apiProcess: ServingApiProcess, region: Region): Promise<void> {
+  await recordInForce(apiProcess, region);
+  await apiProcess.custodians.recordHeldBack();
 }
 
 /** Records what the custody report needs later: where the seal is, and the declarations. */
-async function recordInForce(front: ServingFront, region: Region): Promise<void> {
-  const { live, rows, events, sharedSettings } = front;
+async function recordInForce(apiProcess: ServingApiProcess, region: Region): Promise<void> {
+  const { live, rows, events, sharedSettings } = apiProcess;
   await retryConflicts(async () => {
     await sharedSettings.load();
-    await recordKeyHosts(rows, await observeSeal(front));
+    await recordKeyHosts(rows, await observeSeal(apiProcess));
     await recordDeclarations({ ...events, rows, region }, live.current, sharedSettings.unchanged);
   });
 }

@@ -30,7 +30,7 @@ import {
   listenToSupervisor,
   RETRIEVAL_ARGUMENT,
 } from '../startup/ipc.ts';
-import { Front } from './api-process.ts';
+import { ApiProcess } from './api-process.ts';
 import type { Deployment } from './deployment.ts';
 import { EnginePairs } from './engines.ts';
 import { createHsmHosts } from './hosts.ts';
@@ -38,7 +38,7 @@ import { node } from './node.ts';
 import { RepairedError } from './repair-at-start.ts';
 import { watchSandbox } from './sandbox-watch.ts';
 import { singleServer } from './single-server.ts';
-import type { ServingFront } from './stages.ts';
+import type { ServingApiProcess } from './stages.ts';
 
 /** Errors that a restart does not solve, because the operator must act first. */
 const REFUSALS = [
@@ -59,7 +59,7 @@ const REFUSALS = [
 const CRASH_GRACE_MS = 1000;
 
 // V8 reads this flag when it creates a thread's heap, and it overrides a worker's `resourceLimits`. The main
-// thread already has its heap. With the value in FRONT_FLAGS, each busy worker would take 48 MiB more.
+// thread already has its heap. With the value in API_PROCESS_FLAGS, each busy worker would take 48 MiB more.
 setFlagsFromString('--max-semi-space-size=8');
 
 exitWithParent();
@@ -68,7 +68,7 @@ const volumeHost = new VolumeClient(() =>
   deployment.requestLocalVolumeHost(() => supervisor.volumeHostWanted()),
 );
 const seal = new SealClient((id, request) => supervisor.seal(id, request));
-let front: Front | undefined;
+let apiProcess: ApiProcess | undefined;
 
 const supervisor = listenToSupervisor({
   engine: (lane, socket, restarts) => pairs.give(lane, socket, restarts),
@@ -105,7 +105,7 @@ async function halt({ message }: Error): Promise<void> {
   log.error('the node stops', { reason: message });
   await supervisor.refused(message);
   // Calls in progress get 503, which clients retry on another node.
-  await front?.drain(2 * DATABASE_WAIT_MS);
+  await apiProcess?.drain(2 * DATABASE_WAIT_MS);
   process.exit(FATAL_EXIT);
 }
 
@@ -116,7 +116,7 @@ async function halt({ message }: Error): Promise<void> {
  */
 async function crash({ message }: Error): Promise<void> {
   log.error('the database has failed, so the API process restarts', { reason: message });
-  await front?.drain(CRASH_GRACE_MS).catch(() => undefined);
+  await apiProcess?.drain(CRASH_GRACE_MS).catch(() => undefined);
   process.kill(process.pid, 'SIGKILL');
 }
 
@@ -125,12 +125,12 @@ async function drain(isStop: boolean): Promise<void> {
   await supervisor.settings;
   stopWatchingSandbox();
   const graceMs = settings.drainTimeout * 1000;
-  if (!isStop) await front?.close(graceMs);
-  else if (front !== undefined) await supervisor.stopped(await front.stop(graceMs));
+  if (!isStop) await apiProcess?.close(graceMs);
+  else if (apiProcess !== undefined) await supervisor.stopped(await apiProcess.stop(graceMs));
   process.exit(0);
 }
 
-async function drill(restored: ServingFront): Promise<void> {
+async function drill(restored: ServingApiProcess): Promise<void> {
   if (!isRetrieval) return (await import('./drill-reads.ts')).readAll(restored, supervisor.drill);
   const { serveReads } = await import('./retrieval-reads.ts');
   await serveReads(restored, () => supervisor.ready({ endpoint: 'http://localhost' }));
@@ -140,7 +140,7 @@ const wasReady = supervisor.wasReady();
 try {
   releaseStartReserve(settings.data);
   await deployment.awaitDatabase(wasReady);
-  front = await Front.start(
+  apiProcess = await ApiProcess.start(
     deployment,
     live,
     {
@@ -156,7 +156,7 @@ try {
     log,
     isDrill ? drill : undefined,
   );
-  if (front !== undefined) supervisor.ready(front.addresses);
+  if (apiProcess !== undefined) supervisor.ready(apiProcess.addresses);
 } catch (thrown) {
   if (thrown instanceof RepairedError) {
     log.warn('the start has repaired damage, and begins again');

@@ -90,7 +90,7 @@ export interface DatabaseWatch {
    * Makes calls wait for `store-wait` while the database is unavailable, until the returned function is
    * called. Startup and shutdown should fail quickly instead.
    */
-  outlastOutages(): () => void;
+  retryDuringOutages(): () => void;
   /** The services' view of the other nodes. */
   readonly peers: Peers | undefined;
   readonly health: NodeHealth;

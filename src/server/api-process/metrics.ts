@@ -20,10 +20,10 @@ import { scrubProblems } from '../scrub/problems.ts';
 import { cloudHsmProblems, deviceStates } from '../services/cloudhsm/index.ts';
 import { ec2Problems } from '../services/ec2/index.ts';
 import { kmsProblems, kmsService } from '../services/kms/index.ts';
-import type { MonitoredFront } from './stages.ts';
+import type { MonitoredApiProcess } from './stages.ts';
 
 type Samples = readonly (readonly [label: string, value: number])[];
-type Source = MonitoredFront & Awaited<ReturnType<typeof inspect>>;
+type Source = MonitoredApiProcess & Awaited<ReturnType<typeof inspect>>;
 
 /** A metric that is read at each scrape. If its name ends in `_total`, it is a counter. */
 interface Metric {
@@ -116,7 +116,7 @@ const rows: Readonly<Record<string, Metric>> = {
   repairs_total: by(
     'side',
     'Damaged items that this node has repaired, on the server or in the backup.',
-    ({ scrub }) => Object.entries(scrub.mender.repaired),
+    ({ scrub }) => Object.entries(scrub.repairer.repaired),
   ),
   damaged_items: single('Damaged items that are not repaired.', ({ state }) =>
     state.scrub ? state.scrub.damaged.length + state.scrub.unlisted : 0,
@@ -217,7 +217,7 @@ const rows: Readonly<Record<string, Metric>> = {
 };
 
 /** Starts measuring calls. Returns a function that collects all metrics for one scrape. */
-export function startMetrics(server: MonitoredFront): () => Promise<Registry> {
+export function startMetrics(server: MonitoredApiProcess): () => Promise<Registry> {
   const lasting = new Registry();
   server.pipeline.onAnswered = observeCalls(lasting);
   new Gauge({
@@ -251,7 +251,7 @@ export function startMetrics(server: MonitoredFront): () => Promise<Registry> {
  * Reads the current state for one scrape. Most metrics come from the state that the monitor reads for its
  * detectors.
  */
-async function inspect({ monitor, host, store, health }: MonitoredFront) {
+async function inspect({ monitor, host, store, health }: MonitoredApiProcess) {
   return {
     problems: await monitor.inspect(),
     // An outage of the database is among the problems, which must be reported without a wait.

@@ -11,15 +11,15 @@ import { diskGauges } from '../operator/monitoring/disks.ts';
 import { FailedAuthentication } from '../operator/monitoring/failed-authentication.ts';
 import { Monitor } from '../operator/monitoring/monitor.ts';
 import type { WatchedServer } from '../operator/problems.ts';
-import type { MonitoredFront, ServingFront } from './stages.ts';
+import type { MonitoredApiProcess, ServingApiProcess } from './stages.ts';
 
 const MEASURE_MS = 10_000;
 
-interface Monitored extends ServingFront, Pick<WatchedServer, 'trust' | 'isStarting'> {}
+interface Monitored extends ServingApiProcess, Pick<WatchedServer, 'trust' | 'isStarting'> {}
 
 /** Starts watching for problems. It runs with or without `--admin-listen`. */
-export function startMonitoring(front: Monitored): MonitoredFront {
-  const { settings, log, closing, databaseWatch } = front;
+export function startMonitoring(apiProcess: Monitored): MonitoredApiProcess {
+  const { settings, log, closing, databaseWatch } = apiProcess;
   // The folders may be on different disks. Failed journal writes reveal only one of them.
   const disks = new DiskSpaceMonitor([
     { folder: settings.data, name: 'database' },
@@ -30,17 +30,17 @@ export function startMonitoring(front: Monitored): MonitoredFront {
     },
   ]);
   closing.defer(() => disks.stop());
-  front.membership.reserveStartSpace();
-  const failures = new FailedAuthentication(front.events, log);
-  front.pipeline.onUnauthenticated = (head, sourceIp, code) => failures.add(head, sourceIp, code);
+  apiProcess.membership.reserveStartSpace();
+  const failures = new FailedAuthentication(apiProcess.events, log);
+  apiProcess.pipeline.onUnauthenticated = (head, sourceIp, code) => failures.add(head, sourceIp, code);
   closing.defer(() => failures.flush());
-  const gauges = diskGauges(front);
+  const gauges = diskGauges(apiProcess);
   const refreshDisks = async () => void (await Promise.all(gauges.map((gauge) => gauge.refresh())));
   // The monitor's inspection also measures the disks, but fails before that step if the database does not
   // answer.
   closing.defer(repeat(MEASURE_MS, refreshDisks));
   const watched = {
-    ...front,
+    ...apiProcess,
     disks,
     failures,
     health: databaseWatch.health,
@@ -48,5 +48,5 @@ export function startMonitoring(front: Monitored): MonitoredFront {
     refreshDisks,
   } satisfies WatchedServer;
   const own = { definition: operatorSubsystem, started: watched };
-  return { ...watched, monitor: new Monitor([...front.host.running, own, ...front.others], log) };
+  return { ...watched, monitor: new Monitor([...apiProcess.host.running, own, ...apiProcess.others], log) };
 }

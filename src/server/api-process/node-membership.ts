@@ -31,14 +31,14 @@ import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import { withRowLock } from '../platform/database/row-lock.ts';
 import { Election } from '../platform/jobs/election.ts';
 import type { Heartbeats } from '../platform/jobs/leader-jobs.ts';
-import { FOREIGN_POINT, holdForRepository } from '../recovery/reconciler.ts';
+import { FOREIGN_POINT, recoveryModeForRepository } from '../recovery/reconciler.ts';
 import { widestHost } from '../settings/console.ts';
 import type { Settings } from '../settings/settings.ts';
 import { nodeBackup } from './backup-deployments.ts';
 import { restart, watchGate } from './database-gate.ts';
 import { remoteVolumeHost } from './hosts.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
-import type { OpenFront } from './stages.ts';
+import type { OpenApiProcess } from './stages.ts';
 
 /** The results of the startup steps that precede `joinNodes`. */
 export interface NodeStart {
@@ -63,14 +63,14 @@ const ONLY_WRITTEN =
   'Write the changed seal to the data folder of this node. It takes effect when the nodes are started with it.';
 
 export async function joinNodes(
-  front: OpenFront,
+  apiProcess: OpenApiProcess,
   { url, postgres, gap, backup }: NodeStart,
 ): Promise<Membership> {
-  const { settings, log, rows, commits, tables } = front;
-  await ensureFirstAccount(rows, front.events);
-  const { election, heartbeats, recordHost } = await announce(front, postgres);
+  const { settings, log, rows, commits, tables } = apiProcess;
+  await ensureFirstAccount(rows, apiProcess.events);
+  const { election, heartbeats, recordHost } = await announce(apiProcess, postgres);
   const backedUp = async () => (await backup)?.save('brief');
-  const history = await watchGate({ ...front, election, backedUp }, postgres, gap);
+  const history = await watchGate({ ...apiProcess, election, backedUp }, postgres, gap);
   return {
     isNode: true,
     backup: nodeBackup,
@@ -88,10 +88,10 @@ export async function joinNodes(
       const { nodes, time } = election.roster;
       return nodes.filter(({ value }) => isAlive(value, time)).length;
     },
-    exclusively: (lock, work) => withRowLock(rows, lock, front.node, work),
+    exclusively: (lock, work) => withRowLock(rows, lock, apiProcess.node, work),
     linkHosts(hsmHost, localVolumes) {
       const lastCommits = commitsForHosts(postgres, rows);
-      const remoteVolumes = remoteVolumeHost(settings, rows, lastCommits, front);
+      const remoteVolumes = remoteVolumeHost(settings, rows, lastCommits, apiProcess);
       return {
         volumeHost: remoteVolumes?.client ?? localVolumes,
         open(identity) {
@@ -104,13 +104,13 @@ export async function joinNodes(
       const identity = await ensureIdentity(rows);
       return serverIdentity(`${identity.server}\0${identity.log}`);
     },
-    watchDatabase: () => watchPostgres(front, postgres, election),
+    watchDatabase: () => watchPostgres(apiProcess, postgres, election),
     endRestore: (restore) => endRestore(restore, settings.data, postgres.database),
     async noteFailedStart(error) {
       if (error instanceof RolledBackError)
-        await holdForRepository(postgres.database, error.newestPoint.number);
-      else if (error instanceof OutdatedError && front.domain.inForce.rulesSerial > 0) {
-        await holdForRepository(postgres.database, FOREIGN_POINT);
+        await recoveryModeForRepository(postgres.database, error.newestPoint.number);
+      else if (error instanceof OutdatedError && apiProcess.domain.inForce.rulesSerial > 0) {
+        await recoveryModeForRepository(postgres.database, FOREIGN_POINT);
         await restart(log, error.message);
       }
     },
@@ -118,7 +118,7 @@ export async function joinNodes(
     restoreFiles: async () => undefined,
     reserveStartSpace: () => undefined,
     prepareClients: async () => undefined,
-    checkCall: (call) => requireRightClock(call, election),
+    checkCall: (call) => requireCorrectClock(call, election),
     // A node records each change to a key or a permission in its history before it acknowledges one, so that
     // a failover cannot undo it unnoticed.
     beforeAnswer(call) {
@@ -131,9 +131,9 @@ export async function joinNodes(
 }
 
 /** Registers this node, and takes part in the leader election until the API process stops. */
-async function announce(front: OpenFront, postgres: PostgresStore): Promise<Announced> {
-  const { settings, seal, clock, log, closing, store, rows, domain } = front;
-  const { node: name, leader: leadership } = front;
+async function announce(apiProcess: OpenApiProcess, postgres: PostgresStore): Promise<Announced> {
+  const { settings, seal, clock, log, closing, store, rows, domain } = apiProcess;
+  const { node: name, leader: leadership } = apiProcess;
   const { data, tlsCert } = settings;
   const recordHost = async (): Promise<void> => {
     const machine = await machineOf(
@@ -173,11 +173,11 @@ async function announce(front: OpenFront, postgres: PostgresStore): Promise<Anno
 }
 
 async function watchPostgres(
-  front: OpenFront,
+  apiProcess: OpenApiProcess,
   postgres: PostgresStore,
   election: Election,
 ): Promise<DatabaseWatch> {
-  const { live, log, closing, rows } = front;
+  const { live, log, closing, rows } = apiProcess;
   const { database } = postgres;
   const space = closing.use(new DatabaseSpace(database, () => live.current.storeSize));
   await space.measure();
@@ -185,9 +185,9 @@ async function watchPostgres(
   const catchUp = closing.adopt(new CatchUp(rows, log, () => database.waitMs), (open) => open.stop());
   return {
     catchUp: catchUp.run,
-    outlastOutages() {
+    retryDuringOutages() {
       const before = database.waitMs;
-      database.waitMs = front.settings.storeWait * 1000;
+      database.waitMs = apiProcess.settings.storeWait * 1000;
       return () => {
         database.waitMs = before;
       };
@@ -205,7 +205,7 @@ async function watchPostgres(
       loneStandby: () => findLoneStandby(database),
     },
     facts: {
-      node: { name: front.node, election },
+      node: { name: apiProcess.node, election },
       database: { name: database.name, space, verifiesChecksums: () => postgres.verifiesChecksums() },
     },
     archives: archivesInDatabase(database, free),
@@ -220,7 +220,7 @@ async function watchPostgres(
  * Throws if this node's clock is wrong, because the node would then accept expired sessions and end retention
  * periods early. Operator calls are still served.
  */
-function requireRightClock({ caller }: Pick<Call, 'caller'>, election: Election): void {
+function requireCorrectClock({ caller }: Pick<Call, 'caller'>, election: Election): void {
   const problem = election.clockProblem;
   if (problem !== undefined && caller.type !== 'Operator') throw new StoreError('unavailable', problem);
 }

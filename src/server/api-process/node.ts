@@ -68,14 +68,14 @@ async function openPostgres(
     restartNeeded: undefined,
     onFailure: (halt) => void postgres.failed.then(halt),
     lockRotation: (seal) => lockRotation(rotating, seal, closing),
-    async admit(front, wasServing) {
-      gap = await passGate(front, postgres, wasServing);
+    async admit(apiProcess, wasServing) {
+      gap = await passGate(apiProcess, postgres, wasServing);
     },
     fenceSeal: rotating.fenceSeal,
-    async importRestoredLog(front) {
+    async importRestoredLog(apiProcess) {
       // A node reads only the files of the restore that has filled its database.
-      if (!front.isRestored || !existsSync(journalPath(data))) return;
-      await importRestoredLog(front, bundlesInDatabase(postgres.database));
+      if (!apiProcess.isRestored || !existsSync(journalPath(data))) return;
+      await importRestoredLog(apiProcess, bundlesInDatabase(postgres.database));
       await rm(nodePath(data), { force: true });
       await rm(journalPath(data), { recursive: true });
     },
@@ -87,6 +87,6 @@ async function openPostgres(
     },
     shareSettings: (rows, ownRoots) => SharedSettings.open(live, rows, ownRoots, log),
     rotation: rotationAmongNodes(rotating),
-    join: (front, backup) => joinNodes(front, { url, postgres, gap, backup }),
+    join: (apiProcess, backup) => joinNodes(apiProcess, { url, postgres, gap, backup }),
   };
 }

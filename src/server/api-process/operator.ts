@@ -14,14 +14,14 @@ import { operatorService } from '../operator/service.ts';
 import { cloudHsmService, hsmStatus } from '../services/cloudhsm/index.ts';
 import { kmsService } from '../services/kms/index.ts';
 import { s3Service } from '../services/s3/index.ts';
-import type { MonitoredFront } from './stages.ts';
+import type { MonitoredApiProcess } from './stages.ts';
 
 /** The URLs of the API and of `--admin-listen`. The first is known once the server listens. */
 type Endpoints = Pick<ServerFacts, 'endpoint' | 'remoteEndpoint' | 'adminEndpoint' | 'region'>;
 
-export async function startOperator(front: MonitoredFront, endpoints: Endpoints): Promise<Service> {
-  const { rows, engine, clock, audit, host, jobs, tree, membership } = front;
-  const server = await serverFacts(front, endpoints);
+export async function startOperator(apiProcess: MonitoredApiProcess, endpoints: Endpoints): Promise<Service> {
+  const { rows, engine, clock, audit, host, jobs, tree, membership } = apiProcess;
+  const server = await serverFacts(apiProcess, endpoints);
   const cloudHsm = await host.use(cloudHsmService);
   const { keyStores } = await host.use(kmsService);
   const parts: OperatorParts = {
@@ -31,49 +31,49 @@ export async function startOperator(front: MonitoredFront, endpoints: Endpoints)
     server,
     jobs,
     tree,
-    store: front.store,
-    ledger: front.ledger,
-    tables: front.tables,
+    store: apiProcess.store,
+    ledger: apiProcess.ledger,
+    tables: apiProcess.tables,
     journal: audit.journal,
     missingEntries: audit.missingEntries,
-    backup: () => backupStatus(front.backups),
-    clockGuard: front.guard,
-    sealedRules: front.custodians.sealedRules,
+    backup: () => backupStatus(apiProcess.backups),
+    clockGuard: apiProcess.guard,
+    sealedRules: apiProcess.custodians.sealedRules,
     hsms: () => hsmStatus({ cloudHsm, keyStores, clusterBackups: cloudHsm.clusterBackups }),
-    engines: () => front.watch.states(),
+    engines: () => apiProcess.watch.states(),
   };
-  const custody = await startCustody({ ...front, isNode: membership.isNode }, server);
+  const custody = await startCustody({ ...apiProcess, isNode: membership.isNode }, server);
   const { hasHistory } = membership;
   return operatorService(parts, [
-    ...operatorSubsystem.operatorOperations({ ...front, parts, custody, links: front, hasHistory }),
-    ...[...host.running, ...front.others].flatMap(({ definition, started }) =>
+    ...operatorSubsystem.operatorOperations({ ...apiProcess, parts, custody, links: apiProcess, hasHistory }),
+    ...[...host.running, ...apiProcess.others].flatMap(({ definition, started }) =>
       definition.operatorOperations(started),
     ),
   ]);
 }
 
-async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise<ServerFacts> {
-  const { settings, live } = front;
-  const { s3 } = await front.host.use(s3Service);
+async function serverFacts(apiProcess: MonitoredApiProcess, endpoints: Endpoints): Promise<ServerFacts> {
+  const { settings, live } = apiProcess;
+  const { s3 } = await apiProcess.host.use(s3Service);
   return {
     ...endpoints,
     version: lockholmVersion(),
     // The supervisor's process, because signals must go there.
     processId: process.ppid,
     settingsFile: process.env.LOCKHOLM_CONFIG,
-    started: front.started,
+    started: apiProcess.started,
     data: settings.data,
-    seal: front.seal,
+    seal: apiProcess.seal,
     facts: () => live.current.facts,
     issuerFiles: () => live.current.webIdentityKeys,
-    access: () => ({ ...live.current, dev: front.custodians.isDev }),
+    access: () => ({ ...live.current, dev: apiProcess.custodians.isDev }),
     sandbox: () => describeSandbox(live.current),
     ...(settings.objects !== null && { objectBucket: `${settings.objects} at ${settings.objectsEndpoint}` }),
-    ...front.databaseWatch.facts,
-    problems: () => front.monitor.inspect(),
-    certificates: () => front.trust.entries(),
-    measureDisks: front.measureDisks,
-    diskProblem: () => front.disks.problem ?? s3.disk.problem,
-    throttling: () => front.budget.problem,
+    ...apiProcess.databaseWatch.facts,
+    problems: () => apiProcess.monitor.inspect(),
+    certificates: () => apiProcess.trust.entries(),
+    measureDisks: apiProcess.measureDisks,
+    diskProblem: () => apiProcess.disks.problem ?? s3.disk.problem,
+    throttling: () => apiProcess.budget.problem,
   };
 }

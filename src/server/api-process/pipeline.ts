@@ -7,7 +7,7 @@
 import { addressMatcher, clientOf } from '../../base/net/trusted-proxies.ts';
 import type { Suspension } from '../backup/restore/suspension.ts';
 import type { HandOver } from '../backup/stop/hand-over.ts';
-import { requireAllowedWhileHeld } from '../log-tree/operations/refused-rows.ts';
+import { requireAllowedInRecoveryMode } from '../log-tree/operations/refused-rows.ts';
 import { JournalBudget } from '../platform/api/journal-budget.ts';
 import { Ledger } from '../platform/api/ledger.ts';
 import { Pipeline } from '../platform/api/pipeline.ts';
@@ -15,14 +15,14 @@ import { PolicyAuthorizer } from '../platform/auth/policy-authorizer.ts';
 import { checkCredential } from '../platform/auth/revocation.ts';
 import { RowSpace } from '../platform/database/row-space.ts';
 import { getBucket } from '../services/s3/index.ts';
-import type { CallPath, JoinedFront } from './stages.ts';
+import type { CallPath, JoinedApiProcess } from './stages.ts';
 
 export async function openPipeline(
-  front: JoinedFront,
+  apiProcess: JoinedApiProcess,
   suspension: Suspension,
   handOver: HandOver,
 ): Promise<CallPath> {
-  const { settings, live, log, clock, rows, events, freshRows, membership, domain } = front;
+  const { settings, live, log, clock, rows, events, freshRows, membership, domain } = apiProcess;
   const authorizer = suspension.guard(new PolicyAuthorizer(rows));
   const databaseWatch = await membership.watchDatabase();
   const budget = new JournalBudget({
@@ -33,7 +33,7 @@ export async function openPipeline(
     log,
   });
   const ledger = new Ledger({
-    store: front.store,
+    store: apiProcess.store,
     rows,
     space: new RowSpace(databaseWatch.rowSpace),
     hasContentOnDisk: settings.objects === null,
@@ -53,7 +53,7 @@ export async function openPipeline(
     log,
     beforeResolve(call) {
       handOver.check(call);
-      if (freshRows.mode === 'held') requireAllowedWhileHeld(call);
+      if (freshRows.mode === 'held') requireAllowedInRecoveryMode(call);
       membership.checkCall(call);
       return suspension.check(call);
     },

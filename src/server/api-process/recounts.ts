@@ -6,11 +6,11 @@
 import type { Log } from '../../base/log.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
 import { countIfNew, type RecountParts, repairTallies } from '../platform/database/recount.ts';
-import type { FrontRows } from '../platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../platform/database/rows-contract.ts';
 import { bucketTable } from '../services/s3/index.ts';
 
 export interface CountingParts extends Pick<RecountParts, 'store' | 'tables'> {
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   readonly log: Pick<Log, 'warn'>;
   readonly closing: Pick<AsyncDisposableStack, 'defer'>;
 }

@@ -13,7 +13,7 @@ import { quoteForShell } from '../../base/text/printable.ts';
 import type { RolledBackError } from '../backup/errors.ts';
 import { isReplacing } from '../backup/replace-data.ts';
 import { placeOperatorSocket } from '../operator/socket.ts';
-import { HELD, type Hold } from '../recovery/recovery-mode.ts';
+import { HELD, type RecoveryMode } from '../recovery/recovery-mode.ts';
 import type { Settings } from '../settings/settings.ts';
 import { answerProbes, httpServer } from '../startup/probes.ts';
 
@@ -23,9 +23,9 @@ const POLL_MS = 250;
  * Returns a reporter for recovery mode. Until it is disposed of, it answers probes and commands with the
  * reason that was last passed to `show`.
  */
-export function heldFront({ data, adminListen }: Settings, log: Log) {
+export function recoveryModeApiProcess({ data, adminListen }: Settings, log: Log) {
   const closing = new AsyncDisposableStack();
-  let current: Hold | undefined;
+  let current: RecoveryMode | undefined;
   const message = () =>
     `The server is in recovery mode. ${current?.reason} Run: lockholm recover --data ${quoteForShell(data)}`;
   return {
@@ -35,7 +35,7 @@ export function heldFront({ data, adminListen }: Settings, log: Log) {
     forgetFailure(): void {
       current &&= { ...current, failure: undefined };
     },
-    async show(hold: Hold): Promise<void> {
+    async show(hold: RecoveryMode): Promise<void> {
       const before = current;
       current = hold;
       if (hold.reason !== before?.reason) log.error('the server is in recovery mode', { reason: message() });
@@ -57,8 +57,8 @@ export function heldFront({ data, adminListen }: Settings, log: Log) {
  * Keeps a single server that is behind its repository in recovery mode. Resolves when `lockholm recover` has
  * prepared the replacement data, or has decided to keep the present data.
  */
-export async function holdSingleServer(error: RolledBackError, settings: Settings, log: Log): Promise<void> {
-  await using held = heldFront(settings, log);
+export async function enterRecoveryMode(error: RolledBackError, settings: Settings, log: Log): Promise<void> {
+  await using held = recoveryModeApiProcess(settings, log);
   const forward = { repository: settings.backup ?? '', point: error.newestPoint.hash };
   await held.show({ reason: error.message, isNode: false, forward, hasBucket: settings.objects !== null });
   while (!isReplacing(settings.data) && !existsSync(pendingRestorePath(settings.data))) await delay(POLL_MS);

@@ -11,7 +11,7 @@ import { StoreError } from '../platform/database/contract.ts';
 import { engineAuthenticator } from '../platform/database/engine-authenticator.ts';
 import { RowError } from '../platform/database/rows-contract.ts';
 import { describeCorruption } from '../scrub/corruption.ts';
-import { mendRowsForStart } from '../scrub/failed-start.ts';
+import { repairRowsForStart } from '../scrub/failed-start.ts';
 import { ListenError } from '../startup/endpoint.ts';
 import type { Engines, Opening, StoreAndJournal } from './stages.ts';
 
@@ -32,27 +32,27 @@ const isRowError = (error: unknown): boolean =>
  */
 export async function repairAfter(
   error: unknown,
-  front: Opening & StoreAndJournal & Engines,
+  apiProcess: Opening & StoreAndJournal & Engines,
 ): Promise<unknown> {
   // The check below reads the whole database, which is pointless if a port is merely in use.
   if (error instanceof ListenError) return error;
-  const remaining = await repairRows(error, front);
+  const remaining = await repairRows(error, apiProcess);
   if (remaining instanceof RepairedError || remaining instanceof RolledBackError) return remaining;
   // Rows that corruption hides can cause any startup error, whose advice would then be wrong.
-  await front.store.verify().catch(() => undefined);
-  const corruption = describeCorruption(front);
+  await apiProcess.store.verify().catch(() => undefined);
+  const corruption = describeCorruption(apiProcess);
   if (corruption === undefined) return error;
   return new StoreError('corrupt', `${messageOf(error)}\nThe database is corrupt: ${corruption}`, error);
 }
 
-async function repairRows(error: unknown, front: Opening & StoreAndJournal & Engines): Promise<unknown> {
-  const { settings, log } = front;
+async function repairRows(error: unknown, apiProcess: Opening & StoreAndJournal & Engines): Promise<unknown> {
+  const { settings, log } = apiProcess;
   if (settings.backup === null || !isRowError(error)) return error;
   try {
-    const authenticator = engineAuthenticator(front.engine);
-    const place = { path: settings.backup, bucket: await repositoryBucket(settings, front.seal) };
+    const authenticator = engineAuthenticator(apiProcess.engine);
+    const place = { path: settings.backup, bucket: await repositoryBucket(settings, apiProcess.seal) };
     const copies = openGoodCopies(inOwnProcess(place), authenticator);
-    const isRepaired = await mendRowsForStart({ ...front, authenticator }, copies, 'the database');
+    const isRepaired = await repairRowsForStart({ ...apiProcess, authenticator }, copies, 'the database');
     return isRepaired ? new RepairedError() : error;
   } catch (failure) {
     log.warn('damaged rows could not be repaired from the backup', { error: failure });

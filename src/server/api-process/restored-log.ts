@@ -13,7 +13,7 @@ import { headOf, TREE_ROW, treeTable } from '../platform/audit/tree-rows.ts';
 import type { LogAuthenticator, Rows } from '../platform/database/rows-contract.ts';
 import type { StartContext } from '../settings/start-context.ts';
 
-export interface ImportingFront extends StartContext {
+export interface ImportingApiProcess extends StartContext {
   readonly journalStore: JournalStore;
   readonly rows: Rows;
   readonly authenticator: LogAuthenticator;
@@ -33,12 +33,15 @@ async function openTree(rows: Pick<Rows, 'get'>, store: BundleStore): Promise<Le
 }
 
 /** Moves the journal that a restore has left into the journal's store. */
-export async function importRestoredLog(front: ImportingFront, bundles: BundleStore): Promise<void> {
-  const { settings, rows } = front;
+export async function importRestoredLog(
+  apiProcess: ImportingApiProcess,
+  bundles: BundleStore,
+): Promise<void> {
+  const { settings, rows } = apiProcess;
   await importJournal({
-    ...front,
+    ...apiProcess,
     folder: journalPath(settings.data),
-    store: front.journalStore,
+    store: apiProcess.journalStore,
     openTree: () => openTree(rows, bundles),
   });
 }

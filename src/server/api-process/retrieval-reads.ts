@@ -16,23 +16,23 @@ import { dataKeysOf } from '../orders/read-item.ts';
 import type { ReplyStream } from '../platform/api/protocol.ts';
 import { RestXmlError } from '../platform/api/rest-xml/error.ts';
 import { writeXml } from '../platform/api/rest-xml/xml.ts';
-import { isDestroyedMaterial, kmsService, OrderKeys } from '../services/kms/index.ts';
+import { isDestroyedMaterial, kmsService, LegalOrderKeys } from '../services/kms/index.ts';
 import { restoredReads, type S3Answer, type S3Call, s3Service } from '../services/s3/index.ts';
 import { RETRIEVAL_SOCKET } from '../startup/ipc.ts';
 import { ownerOf } from './drill-reads.ts';
-import type { ServingFront } from './stages.ts';
+import type { ServingApiProcess } from './stages.ts';
 
 /** Calls `onListening`, and serves until the process ends. */
-export async function serveReads(front: ServingFront, onListening: () => void): Promise<void> {
-  const keys = new OrderKeys(await front.host.use(kmsService), front.clock);
-  const read = restoredReads((await front.host.use(s3Service)).s3, {
+export async function serveReads(apiProcess: ServingApiProcess, onListening: () => void): Promise<void> {
+  const keys = new LegalOrderKeys(await apiProcess.host.use(kmsService), apiProcess.clock);
+  const read = restoredReads((await apiProcess.host.use(s3Service)).s3, {
     dataKeys: dataKeysOf(async (given) => (await keys.decrypt(ownerOf(given.KeyId), given)).plaintext),
     async findObstacle(keyArn, materialId) {
       const obstacle = await keys.obstacle(ownerOf(keyArn), keyArn, materialId);
       return obstacle && (isDestroyedMaterial(obstacle) ? 'KeyDestroyed' : 'KeyStore');
     },
-    time: assertDefined(front.restore, 'restore').time,
-    call: readingCall(front.clock.now()),
+    time: assertDefined(apiProcess.restore, 'restore').time,
+    call: readingCall(apiProcess.clock.now()),
   });
   const server = createServer({ keepAliveTimeout: 0 }, ({ method = '', url = '', rawHeaders }, response) => {
     read(new HttpHead(method, url, rawHeaders, ''))
@@ -41,7 +41,7 @@ export async function serveReads(front: ServingFront, onListening: () => void): 
       .catch(() => response.destroy());
   });
   // The whole path could be too long for a socket.
-  process.chdir(front.settings.data);
+  process.chdir(apiProcess.settings.data);
   server.listen(RETRIEVAL_SOCKET, onListening);
   await once(server, 'close');
 }

@@ -38,26 +38,26 @@ import { kmsService } from '../services/kms/index.ts';
 import { useHosts } from './hosts.ts';
 import { openPipeline } from './pipeline.ts';
 import { startCounting } from './recounts.ts';
-import type { Base, Hosts, JoinedFront, ServingFront } from './stages.ts';
+import type { Base, Hosts, JoinedApiProcess, ServingApiProcess } from './stages.ts';
 
 const RECHECK_ACCOUNTS_MS = 10_000;
 
 /** Starts the services, backups and jobs. A pending restore is completed before any of them is used. */
 export async function startServices(
-  front: JoinedFront,
+  apiProcess: JoinedApiProcess,
   hsmHost: HsmHosts,
   localVolumes: VolumeClient,
-): Promise<ServingFront> {
-  const { log, rows, freshRows, membership } = front;
+): Promise<ServingApiProcess> {
+  const { log, rows, freshRows, membership } = apiProcess;
   const suspension = new Suspension(rows);
-  using activation = new Activation({ ...front, suspension });
-  const base = await openBase(front, suspension, useHosts(front, hsmHost, localVolumes));
+  using activation = new Activation({ ...apiProcess, suspension });
+  const base = await openBase(apiProcess, suspension, useHosts(apiProcess, hsmHost, localVolumes));
   const host = await startHost(base, activation);
-  await startCounting(front);
+  await startCounting(apiProcess);
   const { clusterImages: clusters } = await host.use(cloudHsmService);
   const { attachments } = await host.use(ec2Service);
   const backup = await bindBackup({ ...base, deployment: membership.backup, host, clusters, attachments });
-  front.retention.begin(retentionRules(base, backup));
+  apiProcess.retention.begin(retentionRules(base, backup));
   const identity = await membership.identityForHosts();
   const outside = { backup, openHosts: () => base.openHosts(identity) };
   const backups = { ...backup, goLive: () => activation.activate(outside) };
@@ -102,7 +102,7 @@ export async function startServices(
   activation.whileLeading(backup.fillReplacementHosts);
   // No jobs run on a restored server or in recovery mode, so read the clock here. Otherwise a clock jump
   // before the server goes live would count as downtime.
-  if (suspension.isDrill() || freshRows.mode === 'held') await base.guard.check(front.clock.now());
+  if (suspension.isDrill() || freshRows.mode === 'held') await base.guard.check(apiProcess.clock.now());
   // From here on the server acts on what it reads, so a row that contradicts the audit log is an error.
   if (freshRows.mode === 'starting') freshRows.mode = 'serving';
   await activation.begin(outside, membership.backup);
@@ -129,17 +129,17 @@ function retentionRules(base: Base, backup: BoundBackup): RetentionRules {
 }
 
 /** Adds the parts that services and other subsystems share. */
-async function openBase(front: JoinedFront, suspension: Suspension, hosts: Hosts): Promise<Base> {
-  const { settings, log, store, rows, audit, membership } = front;
+async function openBase(apiProcess: JoinedApiProcess, suspension: Suspension, hosts: Hosts): Promise<Base> {
+  const { settings, log, store, rows, audit, membership } = apiProcess;
   const eraser = createEraser(store, erasureFailedPath(settings.data), (event, facts) =>
     log.warn(event, facts),
   );
   const { lastTimeFound } = audit;
   const handOver = await HandOver.open(rows);
   return {
-    ...front,
+    ...apiProcess,
     ...hosts,
-    ...(await openPipeline(front, suspension, handOver)),
+    ...(await openPipeline(apiProcess, suspension, handOver)),
     suspension,
     handOver,
     // No scheduled action may run while the tenant cannot cancel it.
@@ -147,8 +147,8 @@ async function openBase(front: JoinedFront, suspension: Suspension, hosts: Hosts
     erase: eraser.erase,
     erasureProblem: eraser.problem,
     guard: new ClockGuard({ rows, lastTime: () => lastTimeFound }),
-    deletionGuard: new DeletionGuard(front),
-    ...(await openServerTree({ ...front, bundles: membership.bundles, backedUp: membership.backedUp })),
+    deletionGuard: new DeletionGuard(apiProcess),
+    ...(await openServerTree({ ...apiProcess, bundles: membership.bundles, backedUp: membership.backedUp })),
     jobs: new LeaderJobs(membership.heartbeats),
   };
 }

@@ -32,9 +32,9 @@ import type { Deployment, OpenDatabase } from './deployment.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
 import { nodeName } from './node-name.ts';
 import { waitForRestore } from './postgres.ts';
-import { holdSingleServer } from './recovery-mode.ts';
+import { enterRecoveryMode } from './recovery-mode.ts';
 import { importRestoredLog } from './restored-log.ts';
-import type { OpenFront } from './stages.ts';
+import type { OpenApiProcess } from './stages.ts';
 
 const REBUILDING = 'the database is being rebuilt';
 
@@ -59,7 +59,7 @@ export function singleServer(settings: Settings, log: Log): Deployment {
     hold(error, wasServing, halt) {
       // The hosts of a server that has served still have its files open.
       if (wasServing) return halt(new Error(`${error.message} Start it again, and run: lockholm recover`));
-      return holdSingleServer(error, settings, log);
+      return enterRecoveryMode(error, settings, log);
     },
     open: (context) => openFolder(context, isRestart),
   };
@@ -132,7 +132,7 @@ async function openFolder(context: StartContext, isRestart: boolean): Promise<Op
     lockRotation: done,
     admit: done,
     fenceSeal: nothing,
-    importRestoredLog: (front) => importRestoredLog(front, bundlesInFolder(data)),
+    importRestoredLog: (apiProcess) => importRestoredLog(apiProcess, bundlesInFolder(data)),
     followOthers: nothing,
     shareSettings: async (_rows, attestationRoots) => ({
       attestationRoots,
@@ -142,10 +142,10 @@ async function openFolder(context: StartContext, isRestart: boolean): Promise<Op
       load: done,
     }),
     rotation: { requireAlone: done, endEarlierSeal: done },
-    async join(front) {
-      closing.defer(() => saveRowStates(front));
+    async join(apiProcess) {
+      closing.defer(() => saveRowStates(apiProcess));
       checkInBackground(sqlite, context);
-      return soleMembership(front, sqlite);
+      return soleMembership(apiProcess, sqlite);
     },
   };
 }
@@ -159,15 +159,15 @@ function checkInBackground(sqlite: SqliteStore, { settings, log }: StartContext)
   });
 }
 
-function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {
-  const { settings, closing, rows, commits } = front;
+function soleMembership(apiProcess: OpenApiProcess, sqlite: SqliteStore): Membership {
+  const { settings, closing, rows, commits } = apiProcess;
   const { data } = settings;
   return {
     isNode: false,
     backup: singleServerBackup,
     databaseAddress: undefined,
     hasHistory: false,
-    jobOwner: front.node,
+    jobOwner: apiProcess.node,
     heartbeats: { include: nothing, ofLeader: nothing },
     bundles: bundlesInFolder(data),
     sealChanges: { effects: [], announce: done },
@@ -182,12 +182,12 @@ function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {
       open: (identity) => hsmHost.open(identity, undefined),
     }),
     identityForHosts: async () => serverIdentity(`${hostname()}\0${data}`),
-    watchDatabase: async () => watchFolder(front, sqlite),
-    restoreFiles: () => restoreAuthority(data, rows, front.authenticator),
+    watchDatabase: async () => watchFolder(apiProcess, sqlite),
+    restoreFiles: () => restoreAuthority(data, rows, apiProcess.authenticator),
     endRestore: (restore) => endRestore(restore, data, undefined),
     noteFailedStart: done,
     reserveStartSpace() {
-      if (!settings.dev) closing.defer(maintainStartReserve(front));
+      if (!settings.dev) closing.defer(maintainStartReserve(apiProcess));
     },
     prepareClients,
     checkCall: nothing,
@@ -195,10 +195,10 @@ function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {
   };
 }
 
-function watchFolder({ settings: { data }, audit }: OpenFront, sqlite: SqliteStore): DatabaseWatch {
+function watchFolder({ settings: { data }, audit }: OpenApiProcess, sqlite: SqliteStore): DatabaseWatch {
   return {
     catchUp: undefined,
-    outlastOutages: () => nothing,
+    retryDuringOutages: () => nothing,
     peers: undefined,
     health: {
       databaseProblem: nothing,

@@ -38,7 +38,7 @@ import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import type { engineAuthenticator } from '../platform/database/engine-authenticator.ts';
 import type { Eraser } from '../platform/database/eraser.ts';
 import type { Leadership } from '../platform/database/leader.ts';
-import type { FrontRows } from '../platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../platform/database/rows-contract.ts';
 import type { Tables } from '../platform/database/table.ts';
 import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
 import type { LeaderJobs } from '../platform/jobs/leader-jobs.ts';
@@ -104,7 +104,7 @@ export interface Unsealed {
   readonly pendingCalls: EngineClient['pendingCalls'];
   readonly watch: EngineWatch;
   readonly domain: Domain;
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   /** Set if the folder was restored from a backup, and the restore is not complete yet. */
   readonly restore: PendingRestore | undefined;
   /** Ends the leader's work for the journal. */
@@ -114,10 +114,10 @@ export interface Unsealed {
 }
 
 /** The stages so far. From here on, `settings` are those that the custodians have approved. */
-export interface OpenFront extends Opening, StoreAndJournal, Unsealed {}
+export interface OpenApiProcess extends Opening, StoreAndJournal, Unsealed {}
 
 /** The state after `OpenDatabase.join`. A node now sends heartbeats, and may lead. */
-export interface JoinedFront extends OpenFront {
+export interface JoinedApiProcess extends OpenApiProcess {
   readonly membership: Membership;
 }
 
@@ -141,7 +141,7 @@ export interface CallPath {
 }
 
 /** The result of `openBase`: everything that services and other subsystems share. */
-export interface Base extends JoinedFront, Hosts, CallPath {
+export interface Base extends JoinedApiProcess, Hosts, CallPath {
   readonly suspension: Suspension;
   readonly handOver: HandOver;
   /** Whether the account's scheduled actions must wait, because the account could not cancel them. */
@@ -157,7 +157,7 @@ export interface Base extends JoinedFront, Hosts, CallPath {
 }
 
 /** The result of `startServices`. Everything runs, but no client can connect yet. */
-export interface ServingFront extends Base {
+export interface ServingApiProcess extends Base {
   readonly host: ServiceHost;
   /** The subsystems that are not services. */
   readonly others: readonly RunningSubsystem[];
@@ -166,7 +166,7 @@ export interface ServingFront extends Base {
 }
 
 /** The result of `startMonitoring`, which runs just before the listeners start. */
-export interface MonitoredFront extends ServingFront {
+export interface MonitoredApiProcess extends ServingApiProcess {
   readonly trust: WatchedServer['trust'];
   readonly isStarting: () => boolean;
   readonly disks: DiskSpaceMonitor;

@@ -11,7 +11,7 @@ import { nodePath, storePath } from '../../base/files/data-files.ts';
 import { isRefusedBySandbox } from '../../base/processes/confined.ts';
 import { printable } from '../../base/text/printable.ts';
 import { BackupError } from './errors.ts';
-import type { Point } from './repository/recovery-point.ts';
+import type { RecoveryPoint } from './repository/recovery-point.ts';
 import type { BackupSource } from './write/source.ts';
 
 /**
@@ -19,7 +19,7 @@ import type { BackupSource } from './write/source.ts';
  * machine.
  */
 export async function refuseCopiedFolder(
-  { folder, timeline, time }: Point,
+  { folder, timeline, time }: RecoveryPoint,
   source: Pick<BackupSource, 'data' | 'writer' | 'timeline'>,
 ): Promise<void> {
   // A restored server has another timeline, and was promoted on purpose.

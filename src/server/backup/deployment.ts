@@ -18,7 +18,7 @@ export interface BackupDeployment {
   /** Calls `recover`, which records interrupted on-demand backups, whenever a crash may have left one. */
   recoverSnapshots(
     recover: () => Promise<void>,
-    front: { readonly leader: Leader; readonly closing: AsyncDisposableStack },
+    apiProcess: { readonly leader: Leader; readonly closing: AsyncDisposableStack },
   ): Promise<void>;
 
   /**
@@ -28,7 +28,7 @@ export interface BackupDeployment {
   isHeld(data: string): boolean;
   /**
    * Records recovery mode, so that `isHeld` returns true. Nodes store that state in their database instead.
-   * See `storeHold` in stored-recovery-mode.ts.
+   * See `storeRecoveryMode` in stored-recovery-mode.ts.
    */
   hold(data: string, time: number): void;
   /** Whether a failover has lost the recovery point with this hash, and that loss was recorded. */

@@ -10,7 +10,7 @@ import { createBackup } from './operations/create-backup.ts';
 import { deleteBackup } from './operations/delete-backup.ts';
 import { describeBackup } from './operations/describe-backup.ts';
 import { describeRecovery } from './operations/describe-recovery.ts';
-import { describeVolumeHost, giveUpVolumeHost } from './operations/give-up-volume-host.ts';
+import { describeVolumeHost, markVolumeHostLost } from './operations/give-up-volume-host.ts';
 import { beginHandOver, cancelHandOver, describeHandOver } from './operations/hand-over.ts';
 import { listBackups } from './operations/list-backups.ts';
 import { promoteServer } from './operations/promote-server.ts';
@@ -37,7 +37,7 @@ const operatorOperations = (parts: WatchedBackup) =>
     describeHandOver,
     cancelHandOver,
     describeVolumeHost,
-    giveUpVolumeHost,
+    markVolumeHostLost,
   ].map((operation) => operation(parts));
 
 declare module '../platform/service/operator/api.ts' {

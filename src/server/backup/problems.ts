@@ -9,7 +9,7 @@ import type { Problems } from '../platform/service/problems.ts';
 import { idsWhere, listed } from '../platform/service/problems.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { listBackups } from './record.ts';
-import { shortfallText } from './repository/recovery-point.ts';
+import { skippedContentText } from './repository/recovery-point.ts';
 import type { BackupParts } from './status.ts';
 import type { CapturedDisk } from './volumes/captures.ts';
 import { capturedTimes } from './volumes/captures.ts';
@@ -112,7 +112,8 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         'Add space, and the backup catches up. You can also run `lockholm backup prune --now`, which erases the earlier recovery points of all accounts. That frees enough space ' +
         'unless the current content alone does not fit. ' +
         'The repository keeps overwritten and deleted content for `backup-days`. That content does not count towards any account’s limit.',
-      detect: ({ continuous }) => continuous?.state.shortfall && shortfallText(continuous.state.shortfall),
+      detect: ({ continuous }) =>
+        continuous?.state.shortfall && skippedContentText(continuous.state.shortfall),
     },
     BackupStale: {
       level: 'warning',

@@ -7,7 +7,7 @@ import type { Rows, Stored } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
 import { defineTable } from '../platform/database/table.ts';
 import type { ClusterImage } from '../services/cloudhsm/index.ts';
-import type { Point } from './repository/recovery-point.ts';
+import type { RecoveryPoint } from './repository/recovery-point.ts';
 
 /**
  * The record of one backup.
@@ -159,7 +159,7 @@ export function withIncompletePoints(record: BackupRecord, from: number, to: num
 /** Returns the record of a repository that was pruned up to a snapshot. */
 export function withoutPointsBefore(
   { incomplete, ...rest }: BackupRecord,
-  kept: Pick<Point, 'number' | 'time' | 'domainKeys' | 'clusters' | 'staleClusters'>,
+  kept: Pick<RecoveryPoint, 'number' | 'time' | 'domainKeys' | 'clusters' | 'staleClusters'>,
 ): BackupRecord {
   const record: BackupRecord =
     incomplete && incomplete.to > kept.time

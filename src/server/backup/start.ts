@@ -18,7 +18,7 @@ import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import type { JournalStore } from '../platform/audit/journal/store.ts';
 import type { Audit } from '../platform/audit/open-audit.ts';
 import type { Leader, LeaderWork } from '../platform/database/leader.ts';
-import type { FrontRows, LogAuthenticator } from '../platform/database/rows-contract.ts';
+import type { ApiProcessRows, LogAuthenticator } from '../platform/database/rows-contract.ts';
 import type { Tables } from '../platform/database/table.ts';
 import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
 import type { ServiceHost } from '../platform/service/host.ts';
@@ -41,16 +41,16 @@ import type { Suspension } from './restore/suspension.ts';
 import { CleanStop } from './stop/clean-stop.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { runHandOvers } from './stop/run-hand-overs.ts';
-import { refuseHeld } from './stored-recovery-mode.ts';
+import { refuseInRecoveryMode } from './stored-recovery-mode.ts';
 import { Captures } from './volumes/captures.ts';
 import { fillReplacementHosts } from './volumes/replacement-host.ts';
 import type { Backup } from './write/backup.ts';
 import type { CommitTracker } from './write/commit-tracker.ts';
 import type { ContinuousParts } from './write/continuous-parts.ts';
-import { cutInstant } from './write/log-copy.ts';
-import { LoneSnapshots } from './write/on-demand-backups.ts';
+import { snapshotInstant } from './write/log-copy.ts';
+import { OnDemandBackups } from './write/on-demand-backups.ts';
 import type { SessionParts } from './write/rollback-check.ts';
-import { readOwnHead } from './write/rollback-check.ts';
+import { requireCurrentHead } from './write/rollback-check.ts';
 import type { BackupSource } from './write/source.ts';
 
 /** How long the leader's published progress counts as recent. It allows for clock skew between nodes. */
@@ -59,7 +59,7 @@ const RECENT_MS = 150_000;
 interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'deployment'> {
   readonly seal: CallSeal;
   readonly tables: Tables;
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   readonly freshRows: Pick<FreshRows, 'refused' | 'compare'>;
   readonly domain: Domain;
   readonly commits: CommitTracker;
@@ -105,13 +105,13 @@ export interface BoundBackup extends Omit<WatchedBackup, 'goLive'> {
 }
 
 /** What the comparison with the repository has found so far. */
-interface Standing {
+interface ComparisonState {
   isStarted: boolean;
   /** Set once the server was found behind its repository. */
   refusal?: BackupError;
 }
 
-type WriterParts = Omit<ContinuousParts, 'path' | 'beforeCut' | 'term'>;
+type WriterParts = Omit<ContinuousParts, 'path' | 'beforeReadSnapshot' | 'term'>;
 
 /** Returns the settings and the key of a repository in a bucket, or undefined for one in a folder. */
 export async function repositoryBucket(
@@ -130,30 +130,30 @@ export async function repositoryBucket(
  * Creates the writers of the repository and of on-demand backups. The repository is not touched before
  * `start`.
  */
-export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
-  const { settings, live, log, clock, closing, rows, deployment, events, volumeHost } = front;
+export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> {
+  const { settings, live, log, clock, closing, rows, deployment, events, volumeHost } = apiProcess;
   const { data, backup: path } = settings;
-  const bucket = await repositoryBucket(settings, front.seal);
+  const bucket = await repositoryBucket(settings, apiProcess.seal);
   if (path !== null && !bucket) requireOutside(data, path);
   const stopping = new AbortController();
   const listeners: ((finding: Finding) => void)[] = [];
-  const source = openSource(front, stopping.signal, mayRemove, (finding) => {
+  const source = openSource(apiProcess, stopping.signal, mayRemove, (finding) => {
     if (finding.kind === 'row') rows.damage.report(finding);
     for (const listener of listeners) listener(finding);
   });
   const lone = closing.adopt(
-    new LoneSnapshots(source, events, log, deployment.snapshotOwner(front.node)),
+    new OnDemandBackups(source, events, log, deployment.snapshotOwner(apiProcess.node)),
     (open) => open.stop(),
   );
-  const standing: Standing = { isStarted: false };
-  const parts = writerParts(front, source, bucket, standing);
-  const continuous = path === null ? undefined : await createWriter(front, parts, path);
+  const standing: ComparisonState = { isStarted: false };
+  const parts = writerParts(apiProcess, source, bucket, standing);
+  const continuous = path === null ? undefined : await createWriter(apiProcess, parts, path);
   closing.defer(() => continuous?.stop());
   closing.defer(() => stopping.abort(new Error('the server stopped')));
-  const cleanStop = prepareStops(front, continuous);
+  const cleanStop = prepareStops(apiProcess, continuous);
   const recover = () =>
     lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
-  await deployment.recoverSnapshots(recover, front);
+  await deployment.recoverSnapshots(recover, apiProcess);
 
   async function mayRemove(): Promise<boolean> {
     await lone.copied(parts.isDiskNearlyFull);
@@ -171,8 +171,8 @@ export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
     continuous,
     lone,
     volumeHost,
-    suspension: front.suspension,
-    handOver: front.handOver,
+    suspension: apiProcess.suspension,
+    handOver: apiProcess.handOver,
     cleanStop,
     copies:
       place &&
@@ -185,18 +185,20 @@ export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
         onFinding: (listener) => void listeners.push(listener),
       }),
     fillReplacementHosts: fillReplacementHosts({ rows, log, events, volumeHost, place }),
-    loneBounds: () => live.current,
+    onDemandBounds: () => live.current,
     async start() {
       if (deployment.isHeld(data))
-        await refuseHeld(path === null ? undefined : compare({ ...parts, path }, closing, stopping.signal));
+        await refuseInRecoveryMode(
+          path === null ? undefined : compare({ ...parts, path }, closing, stopping.signal),
+        );
       await continuous?.start();
       standing.isStarted = true;
-      await requireUpToDate(front, standing);
-      await warnWithoutRepository(front);
+      await requireUpToDate(apiProcess, standing);
+      await warnWithoutRepository(apiProcess);
     },
     mayRemove,
     isCompared: async () => (await continuous?.isCompared()) ?? true,
-    differsFromLeader: () => differsFromLeader(front),
+    differsFromLeader: () => differsFromLeader(apiProcess),
     neededIndex: () => (continuous ? (continuous.state.newest?.logSize ?? 0) : Infinity),
   };
 }
@@ -211,14 +213,14 @@ function requireOutside(data: string, path: string): void {
 
 /** Gathers everything that a backup reads. `signal` ends the captures of volumes. */
 function openSource(
-  front: BackupStart,
+  apiProcess: BackupStart,
   signal: AbortSignal,
   mayRemove: () => Promise<boolean>,
   report: BackupSource['report'],
 ): BackupSource {
-  const { settings, live, log, clock, closing, tables, domain, rows, authenticator } = front;
-  const { store, deployment, commits, node, audit, journalStore } = front;
-  const { host, clusters, volumeHost, suspension, handOver } = front;
+  const { settings, live, log, clock, closing, tables, domain, rows, authenticator } = apiProcess;
+  const { store, deployment, commits, node, audit, journalStore } = apiProcess;
+  const { host, clusters, volumeHost, suspension, handOver } = apiProcess;
   const { data, backup: path } = settings;
   const objects = contentBucketOf(live.current);
   const { journal } = audit;
@@ -230,7 +232,7 @@ function openSource(
     store,
     rows,
     journal,
-    cut: () => cutInstant({ store: journalStore, journal, authenticator }),
+    readSnapshot: () => snapshotInstant({ store: journalStore, journal, authenticator }),
     authenticator,
     domain,
     clusters: {
@@ -239,7 +241,7 @@ function openSource(
       takeRemote: (known, save) => clusters.takeRemote(known, save),
     },
     captures: new Captures({ data, rows, clock, log, host: volumeHost, signal, mayRemove }),
-    tiles: front.tree.tiles,
+    tiles: apiProcess.tree.tiles,
     bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
     deployment,
     isContinuous: path !== null,
@@ -247,8 +249,8 @@ function openSource(
     lockholm: lockholmVersion(),
     passwordChanges: () => commits.passwordChanges,
     timeline: () => suspension.restore?.value.id ?? '',
-    hasRefusedRows: () => front.freshRows.refused.size > 0,
-    compareRows: () => front.freshRows.compare(),
+    hasRefusedRows: () => apiProcess.freshRows.refused.size > 0,
+    compareRows: () => apiProcess.freshRows.compare(),
     report,
     async listedFiles(table, row) {
       const owner = host.running.find(({ definition }) => definition.tables.includes(table));
@@ -261,12 +263,12 @@ function openSource(
 
 /** Returns what the writers of a single server and of a node both need. */
 function writerParts(
-  front: BackupStart,
+  apiProcess: BackupStart,
   source: BackupSource,
   bucket: RepositoryPlace['bucket'],
-  standing: Standing,
+  standing: ComparisonState,
 ): WriterParts {
-  const { live, log, guard, domain, suspension, handOver } = front;
+  const { live, log, guard, domain, suspension, handOver } = apiProcess;
   return {
     source,
     bucket,
@@ -284,7 +286,7 @@ function writerParts(
       standing.refusal = error;
       const hasCustodians = domain.inForce.rulesSerial > 0;
       const isLasting = error instanceof OutdatedError && (error.isProven || hasCustodians);
-      if (isLasting) hold(front, error, standing);
+      if (isLasting) hold(apiProcess, error, standing);
       // The supervisor restarts the API process, which then enters recovery mode, or refuses to start.
       if (standing.isStarted) process.exit(1);
     },
@@ -292,8 +294,8 @@ function writerParts(
 }
 
 /** Creates the writer of the repository, and makes commits and the images of HSMs wait for it. */
-async function createWriter(front: BackupStart, parts: WriterParts, path: string): Promise<Backup> {
-  const { live, rows, leader, commits, clusters } = front;
+async function createWriter(apiProcess: BackupStart, parts: WriterParts, path: string): Promise<Backup> {
+  const { live, rows, leader, commits, clusters } = apiProcess;
   const { source, bucket } = parts;
   const writer = await commits.createBackup({ ...parts, path, rows, leader });
   const isOnDataDisk = () => !bucket && source.deployment.sharesDiskWithData(path, source.data);
@@ -302,14 +304,15 @@ async function createWriter(front: BackupStart, parts: WriterParts, path: string
 }
 
 /** Prepares the two ways to end with a complete backup: a clean stop, and a hand-over. */
-function prepareStops(front: BackupStart, continuous: Backup | undefined): CleanStop {
-  const { live, log, clock, closing, rows, node, leader, guard, handOver, attachments, deployment } = front;
+function prepareStops(apiProcess: BackupStart, continuous: Backup | undefined): CleanStop {
+  const { live, log, clock, closing, rows, node, leader, guard, handOver, attachments, deployment } =
+    apiProcess;
   const draining = {
     live,
     log,
     handOver,
     attachments,
-    localHsms: front.hsmHost.local,
+    localHsms: apiProcess.hsmHost.local,
     writer: () => continuous?.writer,
   };
   const cleanStop = new CleanStop({ ...draining, stopsClients: deployment.stopsClients });
@@ -324,7 +327,7 @@ function prepareStops(front: BackupStart, continuous: Backup | undefined): Clean
 function hold(
   { settings, log, clock, audit, deployment }: BackupStart,
   reason: BackupError,
-  { isStarted }: Standing,
+  { isStarted }: ComparisonState,
 ): void {
   // A server that is replaced while it runs was up to date until now.
   const wasCurrent = isStarted && reason instanceof ReplacedError;
@@ -335,15 +338,15 @@ function hold(
   }
 }
 
-/** Compares the server with its repository. Rejects like `readOwnHead`, and writes nothing. */
+/** Compares the server with its repository. Rejects like `requireCurrentHead`, and writes nothing. */
 function compare(parts: SessionParts, closing: AsyncDisposableStack, signal: AbortSignal): Promise<unknown> {
   const child = closing.adopt(repositoryProcess(parts), (open) => open.kill());
-  return readOwnHead(accessThrough(child, signal), parts);
+  return requireCurrentHead(accessThrough(child, signal), parts);
 }
 
-async function requireUpToDate(front: BackupStart, { refusal }: Standing): Promise<void> {
+async function requireUpToDate(apiProcess: BackupStart, { refusal }: ComparisonState): Promise<void> {
   // A wrong `--backup` on one node must not put the nodes with the right setting into recovery mode.
-  if (isUnprovenSuccessor(refusal) && (await differsFromLeader(front)))
+  if (isUnprovenSuccessor(refusal) && (await differsFromLeader(apiProcess)))
     throw new BackupError('behind', refusal.message);
   if (refusal !== undefined) throw refusal;
 }

@@ -3,12 +3,12 @@
 import type { ValueOf } from '../../base/aws/operator-shapes.ts';
 import { count, flag, isoTime, listOf, structure, text } from '../../base/aws/operator-shapes.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
-import { shortfallText, staleClusterText } from './repository/recovery-point.ts';
+import { skippedContentText, staleClusterText } from './repository/recovery-point.ts';
 import type { Suspension } from './restore/suspension.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
 import type { Backup } from './write/backup.ts';
-import type { LoneSnapshots, TargetBounds } from './write/on-demand-backups.ts';
+import type { OnDemandBackups, TargetBounds } from './write/on-demand-backups.ts';
 
 /** What the operator's operations on backups use. */
 export interface BackupParts {
@@ -16,9 +16,9 @@ export interface BackupParts {
   /** The path of the repository in the settings, and its writer. */
   readonly path: string | null;
   readonly continuous: Backup | undefined;
-  readonly lone: LoneSnapshots;
+  readonly lone: OnDemandBackups;
   readonly handOver: HandOver;
-  readonly loneBounds: () => TargetBounds;
+  readonly onDemandBounds: () => TargetBounds;
   readonly suspension: Suspension;
   /** Starts the work that a drill must not do (restore/activation.ts). */
   readonly goLive: () => Promise<void>;
@@ -76,7 +76,7 @@ export async function backupStatus({
     ...(space && space.bytes < NO_LIMIT && { BulkSpace: shortfall ? 0 : space.bytes }),
     NotBackedUp: [
       ...(problem === undefined ? [] : [since]),
-      ...(shortfall ? [shortfallText(shortfall)] : []),
+      ...(shortfall ? [skippedContentText(shortfall)] : []),
       ...(point?.staleClusters ?? []).map(staleClusterText),
       ...disks.flatMap(({ id, captured }) => (captured === undefined ? `the content of ${id}` : [])),
       'the seal, the credentials file, settings, unlock codes, and HSMs on other machines',

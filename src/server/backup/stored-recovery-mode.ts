@@ -7,7 +7,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { randomUUID } from '../../base/crypto/random.ts';
-import { holdPath, pendingRestorePath } from '../../base/files/data-files.ts';
+import { pendingRestorePath, recoveryModePath } from '../../base/files/data-files.ts';
 import { replaceFileDurably, syncFolderNow } from '../../base/files/durable-file.ts';
 import { canonicalJson } from '../../base/text/canonical-json.ts';
 import { BackupError } from './errors.ts';
@@ -16,16 +16,16 @@ import type { PendingRestore } from './restore/pending-restore.ts';
 
 const REPOSITORY_MS = 30_000;
 
-export const isHeld = (data: string): boolean => existsSync(holdPath(data));
+export const isHeld = (data: string): boolean => existsSync(recoveryModePath(data));
 
 /**
  * Writes the file that keeps the server in recovery mode. `time` is the time of the server's state, in
  * milliseconds since the epoch. The function is synchronous, because the caller exits at once.
  */
-export function storeHold(data: string, time: number): void {
+export function storeRecoveryMode(data: string, time: number): void {
   if (isHeld(data)) return;
   try {
-    writeFileSync(holdPath(data), `${time}\n`, { mode: 0o600, flush: true });
+    writeFileSync(recoveryModePath(data), `${time}\n`, { mode: 0o600, flush: true });
   } finally {
     // A full disk leaves an empty file, which has the same effect.
     syncFolderNow(data);
@@ -36,7 +36,7 @@ export function storeHold(data: string, time: number): void {
  * Refuses to start in recovery mode: always rejects with BackupError `behind`. If `comparison` fails with
  * that code too, its error is used, because it names the point to roll forward to.
  */
-export async function refuseHeld(comparison: Promise<unknown> | undefined): Promise<never> {
+export async function refuseInRecoveryMode(comparison: Promise<unknown> | undefined): Promise<never> {
   await Promise.race([comparison, delay(REPOSITORY_MS, undefined, { ref: false })]).catch(
     (error: unknown) => {
       if (error instanceof BackupError && error.code === 'behind') throw error;
@@ -54,7 +54,7 @@ export async function refuseHeld(comparison: Promise<unknown> | undefined): Prom
  */
 export async function keepHeldData(data: string): Promise<void> {
   // The file is empty if the disk was full.
-  const time = Number(await readFile(holdPath(data), 'utf8')) || 0;
+  const time = Number(await readFile(recoveryModePath(data), 'utf8')) || 0;
   const pending: PendingRestore = {
     format: 2,
     id: randomUUID(),

@@ -11,7 +11,7 @@ import { bucketRepository, generationOfCopy, listKeys, type ObjectStore } from '
 import { matchesHash, type RepositoryCipher } from './repository/cipher.ts';
 import { IDENTITY_FILE, identityText } from './repository/identity.ts';
 import { needsOtherSeal } from './repository/recovery-point.ts';
-import { firstRetained, listPoints, pointName, pointNumberOf } from './repository/repository.ts';
+import { firstRetained, listRecoveryPoints, pointName, pointNumberOf } from './repository/repository.ts';
 import { type VerifyResult, verifyRepository, withProgress } from './verify.ts';
 
 type Progress = (bytes: number) => void;
@@ -26,7 +26,7 @@ const MAX_NAMED = 1000;
 export async function verifyCiphertext(client: ObjectStore, progress?: Progress) {
   const keys = { list: (folder: string) => listKeys(client, folder) };
   const identity = await client.get(IDENTITY_FILE, 1024);
-  if (identity === undefined && (await listPoints(keys, 1)).length === 0)
+  if (identity === undefined && (await listRecoveryPoints(keys, 1)).length === 0)
     throw new BackupError(
       'unavailable',
       `${client.url} is not a backup repository: it has no ${IDENTITY_FILE}`,
@@ -41,7 +41,7 @@ export async function verifyCiphertext(client: ObjectStore, progress?: Progress)
     damage.push(`${IDENTITY_FILE} is damaged`);
   // List the points before reading the start marker. A server that is pruning writes the marker first, so the
   // points that it removes do not look like gaps.
-  const listed = (await listPoints(keys, 1)).map(pointNumberOf);
+  const listed = (await listRecoveryPoints(keys, 1)).map(pointNumberOf);
   const first = await firstRetained(keys);
   const numbers = listed.filter((number) => number >= first);
   const gaps = numbers.flatMap((number, i) => {
@@ -63,7 +63,7 @@ export async function verifyBucket(
   progress?: Progress,
 ): Promise<VerifyResult> {
   const repository = withProgress(bucketRepository(client, cipher), progress);
-  const names = await listPoints(repository, await firstRetained(repository));
+  const names = await listRecoveryPoints(repository, await firstRetained(repository));
   const outlineOf = (name: string) => openOutline(repository, name).catch(ignoreDamage);
   const newest = await outlineOf(names.at(-1) ?? pointName(1));
   if (newest !== undefined) throw needsOtherSeal(newest);

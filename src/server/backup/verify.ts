@@ -11,10 +11,10 @@ import type { Archive } from './repository/archive.ts';
 import { checkArchive, openArchive, readRecords } from './repository/archive.ts';
 import { readCopy } from './repository/copies.ts';
 import { readIdentity } from './repository/identity.ts';
-import type { ContentSummary, Point } from './repository/recovery-point.ts';
+import type { ContentSummary, RecoveryPoint } from './repository/recovery-point.ts';
 import {
   ABANDONED_MS,
-  shortfallText,
+  skippedContentText,
   snapshotWarnings,
   staleClusterText,
 } from './repository/recovery-point.ts';
@@ -24,7 +24,7 @@ import {
   findIdentityDamage,
   firstRetained,
   listNumbered,
-  listPoints,
+  listRecoveryPoints,
   numberedName,
   pointName,
   pointNumberOf,
@@ -97,26 +97,27 @@ class Verification implements AsyncDisposable {
   async run(first: number): Promise<VerifyResult> {
     const repository = this.#repository;
     await requireRepository(repository);
-    const names = await listPoints(repository, first);
-    const head = (await openArchive<Point>(repository, names.at(-1) ?? pointName(first)).catch(this.#collect))
-      ?.summary;
+    const names = await listRecoveryPoints(repository, first);
+    const head = (
+      await openArchive<RecoveryPoint>(repository, names.at(-1) ?? pointName(first)).catch(this.#collect)
+    )?.summary;
     const identity = await (head
       ? findIdentityDamage(repository, head.repository)
       : readIdentity(repository).then(() => undefined, this.#collect));
     if (identity !== undefined) this.#damage.push(identity);
     this.#thinned = pointNumberOf((await listNumbered(repository, 'thinned')).at(-1) ?? '0');
-    let previous: Archive<Point> | undefined;
+    let previous: Archive<RecoveryPoint> | undefined;
     let from: number | undefined;
     let expected = first;
     for (const name of names) {
-      const point = await checkArchive<Point>(repository, name).catch(this.#collect);
+      const point = await checkArchive<RecoveryPoint>(repository, name).catch(this.#collect);
       if (name !== pointName(expected)) this.#collect(missingFile(pointName(expected)));
       else if (point && previous && point.summary.previous !== previous.hash)
         this.#damage.push(`${name} does not follow ${previous.name}`);
       expected = pointNumberOf(name) + 1;
       previous = point;
       from ??= point?.summary.time;
-      if (point) await this.#verifyPoint(point, first, head?.pending ?? []);
+      if (point) await this.#verifyRecoveryPoint(point, first, head?.pending ?? []);
     }
     for (let partition = 0; partition < PARTITIONS; partition++)
       for (const name of (await this.#unchecked?.read(partition)) ?? [])
@@ -142,7 +143,11 @@ class Verification implements AsyncDisposable {
     await this.#unchecked?.[Symbol.asyncDispose]();
   }
 
-  async #verifyPoint(point: Archive<Point>, first: number, pending: readonly string[]): Promise<void> {
+  async #verifyRecoveryPoint(
+    point: Archive<RecoveryPoint>,
+    first: number,
+    pending: readonly string[],
+  ): Promise<void> {
     const { summary } = point;
     for (const { copy } of summary.clusters) await this.#checkCopy(copy);
     await this.#checkContent(point, pending);
@@ -152,7 +157,7 @@ class Verification implements AsyncDisposable {
     const traces = [name, numberedName('content', summary.number, `${summary.id}-all`)];
     const sizes = await Promise.all(traces.map((each) => this.#repository.size(each)));
     if (summary.hasChanges && summary.number > first && sizes.every((size) => size === undefined)) return;
-    const snapshot = await checkArchive<Point>(this.#repository, name).catch(this.#collect);
+    const snapshot = await checkArchive<RecoveryPoint>(this.#repository, name).catch(this.#collect);
     if (snapshot === undefined) return;
     for (const path of snapshot.summary.segments) await this.#checkCopy(copyName(path));
     this.#lost = [...snapshotWarnings(snapshot.summary)];
@@ -160,7 +165,7 @@ class Verification implements AsyncDisposable {
   }
 
   async #checkContent(
-    { name, summary: { content, number, time } }: Archive<Point>,
+    { name, summary: { content, number, time } }: Archive<RecoveryPoint>,
     pending: readonly string[],
   ): Promise<void> {
     if (content === null) return;
@@ -177,7 +182,8 @@ class Verification implements AsyncDisposable {
     const index = await checkArchive<ContentSummary>(this.#repository, content).catch(this.#collect);
     if (index === undefined) return;
     const { skipped: bytes } = index.summary;
-    if (bytes) this.#lost.push(`${name} is incomplete: it lacks ${shortfallText({ since: time, bytes })}`);
+    if (bytes)
+      this.#lost.push(`${name} is incomplete: it lacks ${skippedContentText({ since: time, bytes })}`);
     for await (const [head] of readRecords(this.#repository, index)) {
       if (head[0] === 'file' && !(await isRemoved(copyName(head[1]))))
         await this.#checkCopy(copyName(head[1]));

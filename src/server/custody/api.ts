@@ -38,7 +38,7 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
   return {
     async AskCustody({ Who, Subject, Stopped = false, WhatIf = [], SetUp, WithDiagrams = false }) {
       const given = SetUp && new Reporter(await withSetUp(sources, SetUp));
-      const found = await asked(Stopped, given).supposing(WhatIf).ask(Who, Subject).catch(refuseUnknown);
+      const found = await asked(Stopped, given).simulating(WhatIf).ask(Who, Subject).catch(refuseUnknown);
       return {
         Subject: found.subject,
         Actor: found.actor,

@@ -18,7 +18,7 @@ import { BucketClient } from '../platform/bucket/client.ts';
 import { backupBucket } from '../settings/backup.ts';
 import { loadSettings, type Settings } from '../settings/settings.ts';
 import { createScratch } from '../supervisor/drill-scratch.ts';
-import { frontProgram } from '../supervisor/serve.ts';
+import { apiProcessProgram } from '../supervisor/serve.ts';
 import { startSupervisor } from '../supervisor/supervisor.ts';
 import type { Supervisor, SupervisorOptions } from '../supervisor/supervisor-options.ts';
 import type { DrillOptions } from './contract.ts';
@@ -135,7 +135,7 @@ export function startCopy(
     keyHostKey,
   };
   const supervisor = startSupervisor({
-    front: { ...frontProgram(own), argv: [argument] },
+    apiProcess: { ...apiProcessProgram(own), argv: [argument] },
     data,
     keys: keys.backend,
     isSealShared: true,

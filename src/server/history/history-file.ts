@@ -11,7 +11,7 @@ import type { History } from './history.ts';
 
 export type SignedHead = Pick<TreeRecord, 'size' | 'root'>;
 
-export interface Remembered {
+export interface HistoryFileContent {
   /** Absent on a single server, where this file would be rolled back together with the database. */
   readonly history?: History | undefined;
   /** The last nodes that this one has seen running. */
@@ -28,7 +28,7 @@ export class HistoryFile {
    * inspect it.
    */
   readonly isDamaged: boolean;
-  #content: Remembered;
+  #content: HistoryFileContent;
 
   constructor(data: string) {
     this.path = historyPath(data);
@@ -37,12 +37,12 @@ export class HistoryFile {
     this.#content = content ?? {};
   }
 
-  get content(): Remembered {
+  get content(): HistoryFileContent {
     return this.#content;
   }
 
   /** Changes `content` at once, and resolves when the file is durable. */
-  async update(change: Remembered): Promise<void> {
+  async update(change: HistoryFileContent): Promise<void> {
     this.#content = { ...this.#content, ...change };
     if (!this.isDamaged) await this.#write();
   }
@@ -52,7 +52,7 @@ export class HistoryFile {
   );
 }
 
-function parse(text: string): Remembered | undefined {
+function parse(text: string): HistoryFileContent | undefined {
   try {
     return Object(JSON.parse(text));
   } catch {

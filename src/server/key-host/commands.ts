@@ -7,7 +7,7 @@ import { assertDefined } from '../../base/ids.ts';
 import { type FindShares, requireOpenSeal } from '../../keys/seal/offline-unseal.ts';
 import { requireOpensPoint, requireSealOpens } from '../../keys/seal/restore-check.ts';
 import { ServerSeal } from '../../keys/seal/server-seal.ts';
-import type { BackupKey, SealedPoint, SealState } from '../../keys/seal/state.ts';
+import type { BackupKey, SealedRecoveryPoint, SealState } from '../../keys/seal/state.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { KeyBackend } from '../supervisor/key-backend.ts';
 import { LocalKeys } from '../supervisor/local-keys.ts';
@@ -18,7 +18,7 @@ import { KeyHostError, type Role } from './messages.ts';
 export interface CommandKeys extends Disposable {
   readonly backend: KeyBackend;
   /** Rejects, with advice for the operator, unless the seal can decrypt the recovery point. */
-  requireOpens(point: SealedPoint): Promise<void>;
+  requireOpens(point: SealedRecoveryPoint): Promise<void>;
   /**
    * Loads the root keys into memory. MUST be called before the process loses its access to the seal's file.
    */
@@ -66,7 +66,7 @@ export async function useKeyHost(settings: Settings, role?: Role): Promise<Comma
   };
 }
 
-async function requireKeyHostOpens(backend: KeyBackend, point: SealedPoint): Promise<void> {
+async function requireKeyHostOpens(backend: KeyBackend, point: SealedRecoveryPoint): Promise<void> {
   if (await backend.opensDomainState(point.domainState)) return;
   const { Path, Generation } = await backend.call({ call: 'describe' });
   throw new KeyHostError(
@@ -90,7 +90,7 @@ export async function fetchBackupKey(settings: Settings, findShares: FindShares)
 /** Like `requireSealOpens`. A key host must be available, because nothing else can be checked about it. */
 export async function checkSealOpens(
   settings: Settings,
-  point: SealedPoint,
+  point: SealedRecoveryPoint,
   findShares: FindShares,
 ): Promise<'opens' | 'absent' | 'closed'> {
   if (settings.keyHost === null) return requireSealOpens(settings, point, findShares);

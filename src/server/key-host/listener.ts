@@ -4,7 +4,7 @@ import type { TLSSocket } from 'node:tls';
 import { peerAddress } from '../../base/net/dual-stack.ts';
 import { addressMatcher } from '../../base/net/trusted-proxies.ts';
 import type { Log } from '../../base/wire/process-log.ts';
-import { Admissions } from '../../keys/hosts/enrollment.ts';
+import { Enrollments } from '../../keys/hosts/enrollment.ts';
 import { KEY_HOST } from '../../keys/hosts/preshared-key.ts';
 import { PskListener } from '../../keys/hosts/psk-listener.ts';
 import { agreedVersion } from '../../keys/hosts/tls.ts';
@@ -42,7 +42,7 @@ export class KeyHostListener {
     this.#listener = new PskListener({
       kind: KEY_HOST,
       admits: (address) => this.#isListed(address),
-      admissions: new Admissions(data, KEY_HOST, () => this.#admission.key),
+      admissions: new Enrollments(data, KEY_HOST, () => this.#admission.key),
       keyOf: () => this.#admission.key ?? null,
       accept: (client, identity) => this.#accept(client, identity),
       log,

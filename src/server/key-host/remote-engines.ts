@@ -110,10 +110,10 @@ export class RemoteEngines implements RunningEngines {
     using failing = new DisposableStack();
     const remote = failing.adopt(await connection.openLane(ticket), (socket) => socket.destroy());
     if (this.#stopping.signal.aborted) return;
-    const [own, front] = await makePair();
+    const [own, apiProcess] = await makePair();
     failing.move();
     splice(remote, own);
-    this.#options.onPair(lane, front, restarts);
+    this.#options.onPair(lane, apiProcess, restarts);
   }
 
   #setProblem(lane: Lane, problem: string | undefined): void {

@@ -53,7 +53,7 @@ export async function serveKeys(settings: Settings, read: () => Settings): Promi
   await ensureHostKey(settings.keyHostKey, KEY_HOST, data);
   const reloads = new TaskQueue();
   const reload = () => reloads.run(() => readAdmission(listener, read));
-  const cutOff = () => reloads.run(() => replaceAdmission(listener, read, data));
+  const cutOff = () => reloads.run(() => revokeAllServers(listener, read, data));
   await reload();
   const port = await explainListenError(settings.listen, listener.listen(settings.listen));
   const address = hostAndPort({ ...settings.listen, port });
@@ -103,7 +103,7 @@ async function loadSeal(settings: Settings, read: () => Settings, record: UseRec
  * Replaces the pre-shared key. The connections end first, so that no server has access after a failure.
  * Returns the path of the new key.
  */
-async function replaceAdmission(
+async function revokeAllServers(
   listener: KeyHostListener,
   read: () => Settings,
   data: string,

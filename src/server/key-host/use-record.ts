@@ -38,7 +38,7 @@ export type KeyRow = {
 export type LineRow = { readonly time: number; readonly digest: string; readonly count: number };
 
 /** An entry, and whether its key's material is certain never to have been on a server. */
-export type JudgedEntry = UseEntry & { readonly isConfined: boolean };
+export type EvaluatedEntry = UseEntry & { readonly isConfined: boolean };
 
 const LIMITS = { keys: 100_000, lines: 1_000_000 };
 const FORMAT = 1;
@@ -64,7 +64,7 @@ export class UseRecord {
   readonly #limits: typeof LIMITS;
   readonly #database: DatabaseSync;
   readonly #sql: SQLTagStore;
-  readonly #queue: JudgedEntry[] = [];
+  readonly #queue: EvaluatedEntry[] = [];
   readonly #write = coalesceRuns(() => this.#writeQueue());
   #size: { keys: number; lines: number };
   #wal: FileHandle | undefined;
@@ -108,7 +108,7 @@ export class UseRecord {
   }
 
   /** Resolves when the entries are on disk. Concurrent calls share one sync. */
-  append(entries: readonly JudgedEntry[]): Promise<void> {
+  append(entries: readonly EvaluatedEntry[]): Promise<void> {
     for (const entry of entries) this.#queue.push(entry);
     return this.#write();
   }
@@ -150,7 +150,7 @@ export class UseRecord {
     }
   }
 
-  #commit(entries: readonly JudgedEntry[]): void {
+  #commit(entries: readonly EvaluatedEntry[]): void {
     const before = { ...this.#size };
     try {
       this.#database.exec('BEGIN');
@@ -177,7 +177,7 @@ export class UseRecord {
     }
   }
 
-  #add(entry: JudgedEntry): void {
+  #add(entry: EvaluatedEntry): void {
     const id = this.#findOrAddKey(entry);
     const { time } = entry;
     const minute = time - (time % MINUTE_MS);
@@ -189,7 +189,7 @@ export class UseRecord {
   }
 
   /** Returns undefined for a new key if the table is full. */
-  #findOrAddKey({ key, time, isConfined }: JudgedEntry): number | undefined {
+  #findOrAddKey({ key, time, isConfined }: EvaluatedEntry): number | undefined {
     const found = this.#sql.get`SELECT id FROM key WHERE name = ${key.name}`;
     if (found !== undefined) return Number(found.id);
     if (this.#size.keys >= this.#limits.keys) return undefined;

@@ -7,7 +7,7 @@
 import { repeat, repeatSerially } from '../../base/scheduling/repeat.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import type { Leader } from '../platform/database/leader.ts';
-import type { FrontRows } from '../platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../platform/database/rows-contract.ts';
 import { settingTable, type Table } from '../platform/database/table.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
@@ -21,11 +21,11 @@ import type { StartContext } from '../settings/start-context.ts';
  */
 const NEEDED_TO_ACCEPT = [settingTable, sharedSettingsTable, rulesTable, actionTable];
 
-interface SavedFront extends Pick<StartContext, 'log'> {
+interface SavedApiProcess extends Pick<StartContext, 'log'> {
   readonly freshRows: { readonly log: Pick<FreshRows['log'], 'hasUnsavedChanges' | 'catchUp' | 'save'> };
 }
 
-interface CheckedFront extends StartContext {
+interface CheckedApiProcess extends StartContext {
   readonly freshRows: FreshRows;
   readonly leader: Leader;
 }
@@ -57,7 +57,7 @@ export async function checkRowsAtStart(
  */
 export function followJournal(
   { log, tables }: FreshRows,
-  rows: FrontRows,
+  rows: ApiProcessRows,
   report: (error: Error) => void,
   tickMs = COMPARE_TICK_MS,
 ): () => Promise<void> {
@@ -84,7 +84,7 @@ export function followJournal(
  * Compares all rows once in the background; the scrub repeats that daily. On the leader, it also saves
  * snapshots of the rows' expected states.
  */
-export function watchRows({ log, closing, freshRows, leader }: CheckedFront): void {
+export function watchRows({ log, closing, freshRows, leader }: CheckedApiProcess): void {
   const report = (error: Error) => log.warn('rows could not be compared with the audit log', { error });
   const stopping = new AbortController();
   const { signal } = stopping;
@@ -119,7 +119,7 @@ export function watchRows({ log, closing, freshRows, leader }: CheckedFront): vo
  * Saves the rows' expected states at shutdown. Call it after the last commit. A single server can then lose
  * its journal without raising an alert about its rows.
  */
-export async function saveRowStates({ log, freshRows }: SavedFront) {
+export async function saveRowStates({ log, freshRows }: SavedApiProcess) {
   const saveChanges = () => (freshRows.log.hasUnsavedChanges ? freshRows.log.save() : undefined);
   await freshRows.log.catchUp().then(saveChanges).catch(notSaved(log));
 }

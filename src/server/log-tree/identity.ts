@@ -27,7 +27,7 @@ const identityTable = settingTable.as<Identity & { readonly logAccepted?: number
 const ROW_ID = 'identity';
 
 /** Placeholder ids, which are used while the row is missing and its removal has not been accepted. */
-const standIns = new WeakMap<Rows, Identity>();
+const placeholders = new WeakMap<Rows, Identity>();
 
 /** Returns undefined if the ids do not exist yet, or their row was removed. */
 export const getIdentity = async (rows: Pick<Rows, 'get'>): Promise<Identity | undefined> =>
@@ -43,7 +43,7 @@ export const ensureIdentity = (rows: Rows): Promise<Identity> =>
     if (stored !== undefined) return { server: stored.server, log: stored.log };
     const [head] = await rows.getTogether([[treeTable, TREE_ROW]]);
     const [, server = randomUUID(), log = randomUUID()] = head?.value.origin.split('/') ?? [];
-    const identity = standIns.getOrInsert(rows, { server, log });
+    const identity = placeholders.getOrInsert(rows, { server, log });
     await rows.commit(identityTable.insert(ROW_ID, identity)).catch((error: unknown) => {
       if (!(error instanceof RefusedRowError)) throw error;
     });

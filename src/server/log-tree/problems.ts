@@ -6,7 +6,7 @@ import { type Gap, listGaps } from '../history/gaps.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { witnessName } from '../platform/audit/log-tree.ts';
 import type { Audit } from '../platform/audit/open-audit.ts';
-import type { FrontRows } from '../platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../platform/database/rows-contract.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
 import type { offerJournal } from './journal-token.ts';
@@ -15,7 +15,7 @@ import type { ServerTree, TreeStatus } from './tree/tree.ts';
 
 export interface WatchedLog {
   readonly clock: Clock;
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   readonly audit: Pick<Audit, 'missingEntries' | 'journal'>;
   readonly freshRows: FreshRows;
   readonly tree: ServerTree;

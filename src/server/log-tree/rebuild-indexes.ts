@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ignoreConflict } from '../platform/database/conflict.ts';
 import type { Store } from '../platform/database/contract.ts';
 import { recountKeepingObjects } from '../platform/database/recount.ts';
-import type { FrontRows, Rows, RowsChange } from '../platform/database/rows-contract.ts';
+import type { ApiProcessRows, Rows, RowsChange } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
 import type { Tables } from '../platform/database/table.ts';
 import { type Index, joinChanges } from '../platform/database/table.ts';
@@ -21,7 +21,7 @@ export const indexesOf = ({ allTables }: Tables): readonly Index<object>[] =>
 /**
  * Returns the job that rebuilds all indexes. It fails, and is retried, while a row that it reads is refused.
  */
-export const indexJob = (rows: FrontRows, tables: Tables, store: Store): JobHandler => ({
+export const indexJob = (rows: ApiProcessRows, tables: Tables, store: Store): JobHandler => ({
   destructive: false,
   isSerial: true,
   async run(_, { signal }) {

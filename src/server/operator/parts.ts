@@ -12,7 +12,7 @@ import type { ServerTree } from '../log-tree/tree/tree.ts';
 import type { Ledger } from '../platform/api/ledger.ts';
 import type { Journal } from '../platform/audit/contract.ts';
 import type { Store } from '../platform/database/contract.ts';
-import type { FrontRows } from '../platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../platform/database/rows-contract.ts';
 import type { Tables } from '../platform/database/table.ts';
 import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
 import type { Election } from '../platform/jobs/election.ts';
@@ -26,8 +26,8 @@ import type { SandboxStatus } from './sandbox.ts';
 import type { TrustEntry } from './tls/trust-list.ts';
 
 export interface OperatorParts extends GateParts {
-  readonly rows: FrontRows;
-  readonly store: Pick<Store, 'usage' | 'cut' | 'get' | 'position' | 'eraseAll' | 'verify'>;
+  readonly rows: ApiProcessRows;
+  readonly store: Pick<Store, 'usage' | 'readSnapshot' | 'get' | 'position' | 'eraseAll' | 'verify'>;
   readonly ledger: Pick<Ledger, 'blocks'>;
   readonly tables: Tables;
   readonly engine: Engine;
@@ -84,7 +84,7 @@ export interface ServerFacts {
   /** The URL and endpoint of the bucket that has the content of objects, if any. */
   readonly objectBucket?: string;
   /** Present on a node of a high-availability cluster. */
-  readonly node?: { readonly name: string; readonly election: Pick<Election, 'readRoster'> } | undefined;
+  readonly node?: { readonly name: string; readonly election: Pick<Election, 'readMembership'> } | undefined;
   /** Present on a node. `name` is the URL without its password. */
   readonly database?:
     | {

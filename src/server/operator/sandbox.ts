@@ -6,7 +6,7 @@ import { isRefusedBySandbox, ownConfinement } from '../../base/processes/confine
 import type { Need } from '../../base/processes/confinement.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { findHsmHome, hsmHomeProbes } from '../../keys/hsm-host/home.ts';
-import { frontNeeds } from '../settings/sandbox-paths.ts';
+import { apiProcessNeeds } from '../settings/sandbox-paths.ts';
 import type { Settings } from '../settings/settings.ts';
 
 export const sandboxShape = structure({
@@ -33,7 +33,7 @@ const OPENED_AT_START = ['data', 'init', 'attestation-roots'];
 
 /** Returns the paths that the settings need, but that the sandbox refuses now. */
 export async function findRefusedNeeds(settings: Settings): Promise<readonly Need[]> {
-  const needs = frontNeeds(settings).filter(({ setting }) => !OPENED_AT_START.includes(setting));
+  const needs = apiProcessNeeds(settings).filter(({ setting }) => !OPENED_AT_START.includes(setting));
   const isRefused = await Promise.all(needs.map(({ path }) => isRefusedBySandbox(path)));
   return needs.filter((_, index) => isRefused[index]);
 }

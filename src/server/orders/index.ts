@@ -12,7 +12,7 @@ import type { ServiceHost } from '../platform/service/host.ts';
 import type { ApiOf } from '../platform/service/operator/api.ts';
 import type { EventParts } from '../platform/service/server-event.ts';
 import type { Subsystem } from '../platform/service/subsystem.ts';
-import { kmsService, OrderKeys } from '../services/kms/index.ts';
+import { kmsService, LegalOrderKeys } from '../services/kms/index.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { giveNotice } from './notice.ts';
 import { delayOrderNotice } from './operations/delay-order-notice.ts';
@@ -78,14 +78,14 @@ interface OrdersStart extends Pick<StartContext, 'clock'>, Pick<OrderParts, 'row
 }
 
 /** Returns the parts that legal orders use. Call it after all services have started. */
-export async function startOrders(front: OrdersStart): Promise<OrderParts> {
-  const { clock, rows, events, archives, host, jobs } = front;
+export async function startOrders(apiProcess: OrdersStart): Promise<OrderParts> {
+  const { clock, rows, events, archives, host, jobs } = apiProcess;
   return {
     ...events,
     rows,
     archives,
     services: host.running,
-    keys: new OrderKeys(await host.use(kmsService), clock),
+    keys: new LegalOrderKeys(await host.use(kmsService), clock),
     progress: jobs.orders,
     progressOf: (id) => jobs.progressOf(id),
     wakeJobs: jobs.wake,

@@ -3,7 +3,7 @@
 import type { Rows } from '../platform/database/rows-contract.ts';
 import type { RunningService } from '../platform/service/host.ts';
 import type { EventParts } from '../platform/service/server-event.ts';
-import type { OrderKeys } from '../services/kms/index.ts';
+import type { LegalOrderKeys } from '../services/kms/index.ts';
 import type { ArchiveStore } from './archive-store.ts';
 
 interface Progress {
@@ -15,7 +15,7 @@ export interface OrderParts extends EventParts {
   readonly rows: Rows;
   readonly archives: ArchiveStore;
   readonly services: readonly RunningService[];
-  readonly keys: OrderKeys;
+  readonly keys: LegalOrderKeys;
   /** The progress of the archives that this process is producing, by order id. */
   readonly progress: Map<string, Progress>;
   /**

@@ -6,16 +6,16 @@
  * until the custodians approve. Until then, nothing outside the database is changed.
  */
 import { rm } from 'node:fs/promises';
-import { choicePath, pendingRestorePath } from '../../base/files/data-files.ts';
+import { pendingRestorePath, recoveryChoicePath } from '../../base/files/data-files.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import { canonicalJson } from '../../base/text/canonical-json.ts';
 import { BackupError } from '../backup/errors.ts';
 import { progressTable } from '../backup/nodes/records.ts';
 import type { Archive } from '../backup/repository/archive.ts';
-import type { Point } from '../backup/repository/recovery-point.ts';
+import type { RecoveryPoint } from '../backup/repository/recovery-point.ts';
 import type { PendingRestore } from '../backup/restore/pending-restore.ts';
 import { closeGate, enterGate, type InsideGate } from '../platform/database/postgres/gate.ts';
-import { breakHistory, recordRestore } from '../platform/database/postgres/loader.ts';
+import { recordRestore, resetChangeFeed } from '../platform/database/postgres/loader.ts';
 import { sharedSettingsTable } from '../settings/shared-row.ts';
 import { emptiedTables } from './emptied-tables.ts';
 import { findNewest, type ReconcilerParts, rollPartsFor } from './newest-point.ts';
@@ -29,16 +29,20 @@ import { readLiveNodes, readStoredState, reportedLosses, type StoredState } from
  * crash or an outage, because the choice's file is removed last.
  * @throws BackupError if the choice is not possible. The choice's file is then removed too.
  */
-export async function carryOut(choice: Choice, data: string, parts: ReconcilerParts): Promise<void> {
+export async function applyRecoveryChoice(
+  choice: Choice,
+  data: string,
+  parts: ReconcilerParts,
+): Promise<void> {
   const newest = choice.way === 'forward' ? await findNewest(parts, true) : undefined;
   try {
     const pending = await enterGate(parts.database, (inside) => markRestored(choice, inside, newest, parts));
     await replaceFileDurably(pendingRestorePath(data), `${canonicalJson(pending)}\n`, 0o600);
   } catch (error) {
-    if (error instanceof BackupError) await rm(choicePath(data));
+    if (error instanceof BackupError) await rm(recoveryChoicePath(data));
     throw error;
   }
-  await rm(choicePath(data));
+  await rm(recoveryChoicePath(data));
 }
 
 /**
@@ -61,7 +65,7 @@ export const openForRestore = (
 async function markRestored(
   { id, way }: Choice,
   inside: InsideGate,
-  newest: Archive<Point> | undefined,
+  newest: Archive<RecoveryPoint> | undefined,
   parts: ReconcilerParts,
 ): Promise<PendingRestore> {
   const state = await readStoredState(inside, parts.postgres, parts.engine);
@@ -80,7 +84,7 @@ async function markRestored(
   const isUpToDate = after !== undefined && !(await reportedLosses(after)).includes('decisions');
   // The first start cannot check the rows that are in no backup, so delete those that could affect a
   // decision.
-  await breakHistory(
+  await resetChangeFeed(
     inside,
     [...emptiedTables(parts.tables), sharedSettingsTable.name, progressTable.name],
     String(own > rolled ? own : rolled),
@@ -103,7 +107,11 @@ async function markRestored(
   };
 }
 
-async function rollForward(state: StoredState, newest: Archive<Point> | undefined, parts: ReconcilerParts) {
+async function rollForward(
+  state: StoredState,
+  newest: Archive<RecoveryPoint> | undefined,
+  parts: ReconcilerParts,
+) {
   const roll = await rollPartsFor(parts, state, newest);
   if (roll === undefined)
     throw new BackupError(

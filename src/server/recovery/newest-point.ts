@@ -9,8 +9,8 @@ import type { Log } from '../../base/log.ts';
 import { retry } from '../../base/scheduling/retry.ts';
 import type { Engine } from '../../keys/engine/protocol/messages.ts';
 import type { Archive } from '../backup/repository/archive.ts';
-import { findNewestPoint } from '../backup/repository/newest.ts';
-import type { Point } from '../backup/repository/recovery-point.ts';
+import { findNewestRecoveryPoint } from '../backup/repository/newest.ts';
+import type { RecoveryPoint } from '../backup/repository/recovery-point.ts';
 import { type Repository, requireRepository } from '../backup/repository/repository.ts';
 import { openAuthentic } from '../backup/write/verify-macs.ts';
 import type { Database } from '../platform/database/postgres/database.ts';
@@ -46,11 +46,11 @@ const REPOSITORY_MS = { unsuspected: 10_000, afterLoss: 30_000 };
 export async function findNewest(
   { repository, log }: ReconcilerParts,
   hasLost: boolean,
-): Promise<Archive<Point> | undefined> {
+): Promise<Archive<RecoveryPoint> | undefined> {
   if (repository === undefined) return undefined;
   const read = async () => {
     await requireRepository(repository.files);
-    return (await findNewestPoint(repository.files)).head;
+    return (await findNewestRecoveryPoint(repository.files)).head;
   };
   const ms = hasLost ? REPOSITORY_MS.afterLoss : REPOSITORY_MS.unsuspected;
   const deadline = performance.now() + ms;
@@ -70,10 +70,10 @@ export async function findNewest(
 export async function rollPartsFor(
   { repository, tables }: ReconcilerParts,
   { inside, source, parts, journal, restore }: StoredState,
-  newest: Archive<Point> | undefined,
+  newest: Archive<RecoveryPoint> | undefined,
 ): Promise<RollParts | undefined> {
   if (repository === undefined || newest === undefined || restore?.promoted === 'no') return undefined;
-  const authentic = await openAuthentic<Point>(repository.files, newest.name, source).catch(
+  const authentic = await openAuthentic<RecoveryPoint>(repository.files, newest.name, source).catch(
     (error: unknown) => void repositoryProblem(error),
   );
   if (authentic?.hash !== newest.hash || newest.summary.timeline !== (restore?.id ?? '')) return undefined;

@@ -1,7 +1,7 @@
 /** Extracts audit log entries from the records of a backup's recovery point. */
 
 import { BackupError } from '../backup/errors.ts';
-import type { RecordHead } from '../backup/repository/recovery-point.ts';
+import type { RecordHeader } from '../backup/repository/recovery-point.ts';
 import type { EncodedEvent } from '../platform/audit/contract.ts';
 import { entriesOfBlock, readLogFrames } from '../platform/audit/journal/backup-frames.ts';
 
@@ -14,7 +14,7 @@ interface Entries {
  * Yields the entries in a record, or nothing if it is not an audit log block. Rejects with BackupError
  * `damaged`.
  */
-export async function* entriesOfRecord(head: RecordHead, body: Buffer): AsyncGenerator<Entries> {
+export async function* entriesOfRecord(head: RecordHeader, body: Buffer): AsyncGenerator<Entries> {
   if (head[0] !== 'block') return;
   try {
     for await (const frame of readLogFrames([body]))

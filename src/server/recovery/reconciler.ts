@@ -14,7 +14,7 @@
 
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import type { Archive } from '../backup/repository/archive.ts';
-import type { Point } from '../backup/repository/recovery-point.ts';
+import type { RecoveryPoint } from '../backup/repository/recovery-point.ts';
 import { behindText } from '../backup/write/rollback-check.ts';
 import type { Gap } from '../history/gaps.ts';
 import { findLoss, type History, type Loss } from '../history/history.ts';
@@ -30,17 +30,17 @@ import {
   lacksCommit,
   readGateHead,
 } from '../platform/database/postgres/gate.ts';
-import { breakHistory, lastRestore } from '../platform/database/postgres/loader.ts';
+import { lastRestore, resetChangeFeed } from '../platform/database/postgres/loader.ts';
 import { emptiedTables } from './emptied-tables.ts';
 import { findNewest, type ReconcilerParts, repositoryProblem, rollPartsFor } from './newest-point.ts';
 import { lastEventUpTo, noteGap } from './pending-gap.ts';
-import type { Hold } from './recovery-mode.ts';
+import type { RecoveryMode } from './recovery-mode.ts';
 import {
   applyPoints,
+  canSkipPoints,
   claimRepository,
   DivergedError,
   findMissed,
-  mayLeave,
   POSITION_LEAP,
   type RollParts,
 } from './roll-forward.ts';
@@ -54,7 +54,7 @@ import {
 } from './stored-state.ts';
 
 /** What a node reports about itself at the gate. */
-export interface Testimony {
+export interface NodeReport {
   readonly node: string;
   readonly history: History | undefined;
   /** Whether this node has served since its supervisor started. If not, its database could be a copy. */
@@ -78,7 +78,7 @@ export interface Testimony {
 export type Outcome =
   | { readonly is: 'open'; readonly head: GateHead; readonly gap: Gap | null; readonly isIntact: boolean }
   | { readonly is: 'waiting' }
-  | { readonly is: 'held'; readonly hold: Hold };
+  | { readonly is: 'held'; readonly hold: RecoveryMode };
 
 /**
  * How long to wait for the reports of other nodes. A running node reaches the gate within a second, and one
@@ -99,11 +99,11 @@ export const FOREIGN_POINT = Number.MAX_SAFE_INTEGER;
 /** Takes one node through the gate. Call `attempt` until the outcome is `open`. */
 export class Reconciler {
   readonly #parts: ReconcilerParts;
-  readonly #own: Testimony;
+  readonly #own: NodeReport;
   #arrived: number | undefined;
   #hasLost = false;
 
-  constructor(parts: ReconcilerParts, own: Testimony) {
+  constructor(parts: ReconcilerParts, own: NodeReport) {
     [this.#parts, this.#own] = [parts, own];
   }
 
@@ -217,16 +217,19 @@ export class Reconciler {
     return this.#open(inside, gap, false);
   }
 
-  async #decide(inside: InsideGate, newest: Archive<Point> | undefined): Promise<Outcome> {
+  async #decide(inside: InsideGate, newest: Archive<RecoveryPoint> | undefined): Promise<Outcome> {
     const found = await this.#read(inside);
     // Another node may have opened the gate meanwhile.
     if (inside.head.isOpen) return { is: 'waiting' };
     if (found === undefined) return closeGate(inside).then(() => ({ is: 'waiting' }));
     const { reports, isComplete } = await this.#readReports(inside);
     await inside.query('SAVEPOINT compared');
-    const hold = async (held: Omit<Hold, 'isNode'>, lacked?: Archive<Point>): Promise<Outcome> => {
+    const hold = async (
+      held: Omit<RecoveryMode, 'isNode'>,
+      lacked?: Archive<RecoveryPoint>,
+    ): Promise<Outcome> => {
       await inside.query('ROLLBACK TO compared');
-      await (lacked ? holdForRepository(inside, lacked.summary.number) : closeGate(inside));
+      await (lacked ? recoveryModeForRepository(inside, lacked.summary.number) : closeGate(inside));
       return { is: 'held', hold: { ...held, isNode: true } };
     };
     const roll = await rollPartsFor(this.#parts, found, newest);
@@ -258,12 +261,12 @@ export class Reconciler {
       const position = [inside.head, roll.newest.summary]
         .map((each) => BigInt(each.position))
         .reduce((a, b) => (a > b ? a : b));
-      await breakHistory(inside, [nodeTable.name], String(position + POSITION_LEAP));
+      await resetChangeFeed(inside, [nodeTable.name], String(position + POSITION_LEAP));
     } else if (roll && ahead) {
       const claimed = await claimRepository(roll).catch(repositoryProblem);
       if (typeof claimed !== 'string')
         return hold({ reason: `The repository cannot be claimed: ${claimed.problem}.` }, newest);
-      await breakHistory(inside, emptiedTables(this.#parts.tables), claimed);
+      await resetChangeFeed(inside, emptiedTables(this.#parts.tables), claimed);
     }
     const isRolledForward = ahead !== undefined && ahead.leaves === undefined;
     const facts = {
@@ -286,7 +289,7 @@ export class Reconciler {
    */
   async #catchUp(
     parts: RollParts,
-  ): Promise<{ end: number; leaves?: string } | Omit<Hold, 'isNode'> | undefined> {
+  ): Promise<{ end: number; leaves?: string } | Omit<RecoveryMode, 'isNode'> | undefined> {
     const { newest, path } = parts;
     const behind = behindText(path, newest.summary);
     try {
@@ -301,7 +304,7 @@ export class Reconciler {
           async (error: unknown) => {
             // The database and the repository have diverged, because the gate opened while the repository was
             // unavailable. If the database lacks only events, keep it as it is.
-            if (!(error instanceof DivergedError && (await mayLeave(parts, missed)))) throw error;
+            if (!(error instanceof DivergedError && (await canSkipPoints(parts, missed)))) throw error;
             await parts.inside.query('ROLLBACK TO compared');
             return { end: missed.base.time, leaves: newest.hash };
           },
@@ -322,7 +325,7 @@ export class Reconciler {
 }
 
 /** Closes the gate of a database that lacks the recovery point with this number. */
-export async function holdForRepository(database: Queryable, point: number): Promise<void> {
+export async function recoveryModeForRepository(database: Queryable, point: number): Promise<void> {
   await writeReport(database, {
     node: REPOSITORY_REPORT,
     history: null,

@@ -2,14 +2,14 @@
  * The messages between `lockholm recover` and an API process in recovery mode, which the server enters when
  * its database has been rolled back: docs/internals/formats/history.md, "Holds".
  */
-import { choicePath } from '../../base/files/data-files.ts';
+import { recoveryChoicePath } from '../../base/files/data-files.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 
 /** The error code with which an API process in recovery mode refuses every call from the CLI. */
 export const HELD = 'HeldException';
 
 /** Describes why the server is in recovery mode, and what the operator can do. */
-export interface Hold {
+export interface RecoveryMode {
   /** What was lost, in full sentences for the operator. */
   readonly reason: string;
   readonly isNode: boolean;
@@ -31,6 +31,6 @@ export interface Choice {
 }
 
 export async function readChoice(data: string): Promise<Choice | undefined> {
-  const text = await readFileIfExists(choicePath(data));
+  const text = await readFileIfExists(recoveryChoicePath(data));
   return text === undefined ? undefined : (JSON.parse(text) as Choice);
 }

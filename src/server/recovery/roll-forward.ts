@@ -14,7 +14,7 @@ import { entryTime } from '../../verify/log/entry.ts';
 import { BackupError, ignoreDamage } from '../backup/errors.ts';
 import { type Archive, ArchiveWriter, readRecords } from '../backup/repository/archive.ts';
 import { readCopy } from '../backup/repository/copies.ts';
-import { outlineOf, type Point, rowOfRecord } from '../backup/repository/recovery-point.ts';
+import { outlineOf, type RecoveryPoint, rowOfRecord } from '../backup/repository/recovery-point.ts';
 import { copyName, endName, pointName, putFile, type Repository } from '../backup/repository/repository.ts';
 import { unnumberedIn } from '../backup/repository/unnumbered.ts';
 import { hasPoint } from '../backup/write/rollback-check.ts';
@@ -39,7 +39,7 @@ export interface RollParts {
   readonly repository: Repository;
   readonly path: string;
   /** The newest recovery point. The caller MUST have authenticated it. */
-  readonly newest: Archive<Point>;
+  readonly newest: Archive<RecoveryPoint>;
   readonly source: SealedSource;
   readonly tables: Tables;
   readonly log: LogParts;
@@ -48,9 +48,9 @@ export interface RollParts {
 }
 
 /** The recovery points that the database lacks. `base` is the last one that it has. */
-export interface MissedPoints {
-  readonly base: Point;
-  readonly points: readonly Archive<Point>[];
+export interface MissedRecoveryPoints {
+  readonly base: RecoveryPoint;
+  readonly points: readonly Archive<RecoveryPoint>[];
 }
 
 const PAGE_ROWS = 500;
@@ -69,16 +69,16 @@ export class DivergedError extends BackupError {
 }
 
 /** Returns the points that the database lacks, oldest first. Rejects with BackupError. */
-export async function findMissed(parts: RollParts): Promise<MissedPoints> {
+export async function findMissed(parts: RollParts): Promise<MissedRecoveryPoints> {
   const { inside, repository, newest, source, journal } = parts;
-  const points: Archive<Point>[] = [];
+  const points: Archive<RecoveryPoint>[] = [];
   let point = newest;
   while (!(await hasPoint(repository, point, inside.head.position, journal))) {
     const { number, previous, hasChanges, schema, timeline } = point.summary;
     if (!hasChanges || schema !== inside.head.schema || timeline !== newest.summary.timeline)
       throw cannot(`${point.name} does not continue from this database`);
     points.push(point);
-    point = await openAuthentic<Point>(repository, pointName(number - 1), source);
+    point = await openAuthentic<RecoveryPoint>(repository, pointName(number - 1), source);
     if (point.hash !== previous) throw cannot(`${point.name} was replaced`);
     // Keep the transaction alive. PostgreSQL ends one that is idle for too long.
     await inside.query('SELECT');
@@ -90,7 +90,7 @@ export async function findMissed(parts: RollParts): Promise<MissedPoints> {
  * Applies the points, and returns the time of their last entry. If it rejects with BackupError, the caller
  * MUST NOT commit.
  */
-export async function applyPoints(parts: RollParts, { base, points }: MissedPoints): Promise<number> {
+export async function applyPoints(parts: RollParts, { base, points }: MissedRecoveryPoints): Promise<number> {
   const { inside, repository } = parts;
   const unexplained = await changedSince(parts, base);
   const journal = new JournalTail(parts, base.journal.size);
@@ -121,9 +121,9 @@ export async function applyPoints(parts: RollParts, { base, points }: MissedPoin
  * their changes to keys and permissions, and none of them may be another database's claim on the repository.
  * Rejects with BackupError.
  */
-export async function mayLeave(
+export async function canSkipPoints(
   { repository, journal }: RollParts,
-  { base, points }: MissedPoints,
+  { base, points }: MissedRecoveryPoints,
 ): Promise<boolean> {
   if (points.some(({ summary }) => BigInt(summary.position) - BigInt(base.position) >= POSITION_LEAP))
     return false;
@@ -141,7 +141,10 @@ export async function mayLeave(
 }
 
 /** Returns the rows that belong in a backup, and have changed in the database after a point. */
-async function changedSince({ inside, tables }: RollParts, { position }: Point): Promise<Set<string>> {
+async function changedSince(
+  { inside, tables }: RollParts,
+  { position }: RecoveryPoint,
+): Promise<Set<string>> {
   const names = tables.allTables.filter(({ backup }) => backup !== 'never').map(({ name }) => name);
   const sql =
     "SELECT DISTINCT tbl || ' ' || id AS key FROM lockholm.change WHERE position > $1 AND tbl = ANY ($2)";

@@ -134,9 +134,9 @@ export const rotationAmongNodes = (node: RotatingNode): RotationGuard => ({
  */
 export async function rotateSeal(
   { Generation, Retired }: SealState,
-  front: RotatingStart,
+  apiProcess: RotatingStart,
 ): Promise<readonly string[]> {
-  const { log, rotation, audit, freshRows, domain, authenticator, restore } = front;
+  const { log, rotation, audit, freshRows, domain, authenticator, restore } = apiProcess;
   const open = () => openRows(domain.guardedStore, authenticator);
   const { sealGeneration } = domain.inForce;
   log.info('the seal is being rotated', { generation: Generation });
@@ -148,20 +148,20 @@ export async function rotateSeal(
       );
     const rows = await open();
     await rotation.requireAlone(rows);
-    const time = front.clock.now();
+    const time = apiProcess.clock.now();
     await recordRotation(rows, authenticator, sealGeneration, { families: await hsmFamilies(rows), time });
     await scheduleRenewal(rows, Generation, time);
-    await endStolenSeal(rows, front.clock.now());
-    await front.dropSealedRows(rows);
+    await endStolenSeal(rows, apiProcess.clock.now());
+    await apiProcess.dropSealedRows(rows);
   }
-  await front.stopLeading();
+  await apiProcess.stopLeading();
   const finishAudit = async (): Promise<void> => {
     await rotation.endEarlierSeal(Generation, open);
     await audit.finish();
     // The entries so far cannot be verified without the former row key.
     await freshRows.log.save();
   };
-  await replaceKeys(Generation, { ...front, finishAudit, journal: audit.journal });
+  await replaceKeys(Generation, { ...apiProcess, finishAudit, journal: audit.journal });
   // The seal may be a copy from the middle of a rotation that was completed on this data long ago.
   return assertDefined(await getRotationRecord(await open()), 'record of the rotation').families;
 }

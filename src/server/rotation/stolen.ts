@@ -25,7 +25,7 @@ export const endStolenSeal = (rows: Rows, rotated: number): Promise<void> =>
     return {
       rotated,
       families: await hsmFamilies(rows),
-      openedFamilies: await findUnattendedFamilies(rows, clusters),
+      openedFamilies: await findAutoUnlockFamilies(rows, clusters),
       suspectClusters: findSuspectClusters(theft, accounts, clusters),
       ...(authority !== undefined && { authority }),
     };
@@ -35,7 +35,7 @@ export const endStolenSeal = (rows: Rows, rotated: number): Promise<void> =>
  * Returns the families of HSMs that this seal can unlock automatically. HSMs on another machine are under
  * that machine's seal.
  */
-async function findUnattendedFamilies(
+async function findAutoUnlockFamilies(
   rows: Rows,
   clusters: readonly ClusterRecord[],
 ): Promise<readonly string[]> {

@@ -167,16 +167,16 @@ export class ContentRepairs {
     const still = await findFile(parts, suspect);
     if (still === undefined) return undefined;
     if (!isDeepStrictEqual(still.ref, found.ref)) return this.examine(suspect, batch);
-    const mend = async (): Promise<boolean> => {
-      const isMended = await this.#rewrite(found.ref, batch);
+    const repair = async (): Promise<boolean> => {
+      const isRepaired = await this.#rewrite(found.ref, batch);
       const now = await findFile(parts, suspect);
-      if (isDeepStrictEqual(now?.ref, found.ref)) return isMended;
+      if (isDeepStrictEqual(now?.ref, found.ref)) return isRepaired;
       // The object was deleted or moved during the repair, so no row refers to the rewritten content.
-      if (isMended) parts.content.leaveToSweep();
+      if (isRepaired) parts.content.leaveToSweep();
       if (now !== undefined) throw new Error('it was moved to another pack during its repair');
-      return isMended;
+      return isRepaired;
     };
-    return { name: found.name, mend };
+    return { name: found.name, repair };
   }
 
   /**

@@ -45,7 +45,7 @@ export interface Damage {
    * @returns false if no good copy exists.
    * @throws If it cannot be determined whether a good copy exists, or if a write fails.
    */
-  mend(): Promise<boolean>;
+  repair(): Promise<boolean>;
 }
 
 /**

@@ -84,7 +84,7 @@ export async function requireIntactStructure(parts: CorruptionParts): Promise<vo
 }
 
 /** Returns a handler that replaces an error with DatabaseCorruptException if the database is corrupt. */
-export const blameCorruption =
+export const reportAsCorruption =
   (parts: CorruptionParts) =>
   async (error: unknown): Promise<never> => {
     // If the check itself fails, the original error is the more useful one.

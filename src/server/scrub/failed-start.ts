@@ -8,7 +8,7 @@ import type { GoodCopies } from '../backup/copies/contract.ts';
 import { openRows } from '../platform/database/rows.ts';
 import { inBatches } from './contract.ts';
 import { ScrubRecords } from './records.ts';
-import { Mender } from './repairer.ts';
+import { Repairer } from './repairer.ts';
 import { RowRepairs, rowsCheck } from './rows.ts';
 import { journalTo, type ScrubStart } from './start.ts';
 
@@ -22,15 +22,15 @@ type FailedStart = Pick<
  * @param place The folder or database that holds the rows, for messages.
  * @returns Whether any row was repaired.
  */
-export async function mendRowsForStart(
-  front: FailedStart,
+export async function repairRowsForStart(
+  apiProcess: FailedStart,
   copies: GoodCopies,
   place: string,
 ): Promise<boolean> {
-  const { store, authenticator, events, clock, log } = front;
+  const { store, authenticator, events, clock, log } = apiProcess;
   const rows = await openRows(store, authenticator);
-  const repairs = new RowRepairs({ ...front, rows, copies });
-  const mender = new Mender({
+  const repairs = new RowRepairs({ ...apiProcess, rows, copies });
+  const repairer = new Repairer({
     examine: async (suspect, batch) => (suspect.kind === 'row' ? repairs.examine(suspect, batch) : undefined),
     placeOf: () => place,
     records: new ScrubRecords(rows, store),
@@ -38,8 +38,8 @@ export async function mendRowsForStart(
     clock,
     log,
   });
-  const allTables = front.tables.allTables.filter(({ files }) => files === 'none');
-  const steps = rowsCheck({ ...front, tables: { allTables } }).walk(undefined);
-  for await (const { suspects = [] } of inBatches(steps)) await mender.mend(suspects);
-  return mender.repaired.server > 0;
+  const allTables = apiProcess.tables.allTables.filter(({ files }) => files === 'none');
+  const steps = rowsCheck({ ...apiProcess, tables: { allTables } }).walk(undefined);
+  for await (const { suspects = [] } of inBatches(steps)) await repairer.repair(suspects);
+  return repairer.repaired.server > 0;
 }

@@ -12,7 +12,7 @@ import { scrubTable } from './records.ts';
 import { type RecoveryParts, recoveryOperations } from './recover-rows.ts';
 
 export interface StartedScrub extends ScrubApiParts, WatchedScrub, RecoveryParts {
-  readonly mender: ScrubApiParts['mender'] & RecoveryParts['mender'];
+  readonly repairer: ScrubApiParts['repairer'] & RecoveryParts['repairer'];
 }
 
 const operatorOperations = (scrub: StartedScrub) => [

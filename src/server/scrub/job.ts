@@ -11,8 +11,8 @@ import { messageOf } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { Check, Step } from './contract.ts';
 import type { Pass, ScrubRecords, ScrubRequest } from './records.ts';
-import type { Mender } from './repairer.ts';
-import { BACKGROUND_SHARE, HURRIED_SHARE, Throttle } from './throttle.ts';
+import type { Repairer } from './repairer.ts';
+import { BACKGROUND_SHARE, FOREGROUND_SHARE, Throttle } from './throttle.ts';
 
 const BUDGET_MS = 30 * DAY_MS;
 const IDLE_MS = 60_000;
@@ -28,7 +28,7 @@ const MAX_PAUSE_MS = DAY_MS / 4;
 export interface JobParts {
   /** Returns the checks that can run now. */
   readonly checks: () => readonly Check[];
-  readonly mender: Pick<Mender, 'mend'>;
+  readonly repairer: Pick<Repairer, 'repair'>;
   readonly records: ScrubRecords;
   /** Returns the bytes that each metered check may read in a month. */
   readonly budget: () => number;
@@ -94,7 +94,7 @@ export class ScrubJob {
     if (check === undefined) return throttle.sleep(IDLE_MS);
     const isRequested = ({ name }: Check) => this.#passes?.[name]?.isRequested;
     const pace = this.#request?.isHurried && due.some(isRequested) ? 'hurried' : 'background';
-    await throttle.measure(pace === 'hurried' ? HURRIED_SHARE : BACKGROUND_SHARE, async () => {
+    await throttle.measure(pace === 'hurried' ? FOREGROUND_SHARE : BACKGROUND_SHARE, async () => {
       const isRecorded = !check.isMinor || isRequested(check);
       const hasStopped = await this.#advance(check, signal);
       if (!isRecorded || (!hasStopped && performance.now() < this.#saveAt)) return;
@@ -197,7 +197,7 @@ export class ScrubJob {
    */
   async #finishStep(check: Check, pass: Pass, step: Step, signal: AbortSignal): Promise<Partial<Pass>> {
     const { cursor = pass.cursor, items = 0, bytes = 0, suspects = [] } = step;
-    if (suspects.length > 0) await this.#parts.mender.mend(suspects, signal);
+    if (suspects.length > 0) await this.#parts.repairer.repair(suspects, signal);
     if (step.cursor === undefined) this.#withinItem.add(check.name);
     else this.#withinItem.delete(check.name);
     const spent = check.isMetered ? this.#spend(pass, bytes) : undefined;

@@ -22,7 +22,7 @@ import { type LogParts, readHead } from '../platform/audit/journal/head.ts';
 import type { BlockJournal } from '../platform/audit/journal/journal.ts';
 import type { InspectedBlock } from '../platform/audit/journal/store.ts';
 import type { Check, Damage, Step } from './contract.ts';
-import { type BlockWitness, rebuildBlock } from './rebuild-block.ts';
+import { type BlockEvidence, rebuildBlock } from './rebuild-block.ts';
 
 export interface LogScrubParts extends LogParts {
   readonly journal: Pick<BlockJournal, 'noteRepair'>;
@@ -31,7 +31,7 @@ export interface LogScrubParts extends LogParts {
 }
 
 /** A range of entries: either one block, or all entries between two authentic headers. */
-interface Span extends BlockWitness {
+interface Span extends BlockEvidence {
   readonly segment: number;
   readonly isIntact: boolean;
 }
@@ -62,7 +62,7 @@ export const segmentOf = async ({ store }: Pick<LogParts, 'store'>, index: numbe
 export async function examineSegment(parts: LogScrubParts, segment: number): Promise<Damage | undefined> {
   const range = await findDamagedRange(parts, segment);
   if (range === undefined) return undefined;
-  const mend = async (): Promise<boolean> => {
+  const repair = async (): Promise<boolean> => {
     await using backup = new BlockStream(parts.copies?.readBlocks(range.first, range.end));
     const { head } = await readHead(parts);
     for await (const span of readDamaged(parts, head, segment)) {
@@ -75,7 +75,7 @@ export async function examineSegment(parts: LogScrubParts, segment: number): Pro
     parts.journal.noteRepair();
     return true;
   };
-  return { name: `entries ${range.first} to ${range.end - 1} of the audit log`, mend };
+  return { name: `entries ${range.first} to ${range.end - 1} of the audit log`, repair };
 }
 
 async function findDamagedRange(parts: LogParts, segment: number) {

@@ -17,13 +17,13 @@ import { randomUUID } from '../../base/crypto/random.ts';
 import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import { operatorOperation } from '../platform/service/operator/operation.ts';
 import {
-  blameCorruption,
   type CorruptionParts,
+  reportAsCorruption,
   requireIntactStructure,
   requireNoCorruption,
 } from './corruption.ts';
 import type { Finding, Item, Pass, Progress, ScrubRecords, ScrubRequest } from './records.ts';
-import { type Mender, sideOf } from './repairer.ts';
+import { type Repairer, sideOf } from './repairer.ts';
 
 const MAX_LISTED = 1000;
 
@@ -78,7 +78,7 @@ export type ScrubDescription = ValueOf<typeof description>;
 export interface ScrubApiParts extends CorruptionParts {
   readonly records: ScrubRecords;
   readonly deletionGuard: Pick<DeletionGuard, 'findInconsistency'>;
-  readonly mender: Pick<Mender, 'waiting'>;
+  readonly repairer: Pick<Repairer, 'waiting'>;
   readonly hasBackup: boolean;
   /** Notifies the scrub job of a new request, if the job runs in this process. */
   readonly wake: () => void;
@@ -100,7 +100,7 @@ export const startScrub = ({ records, wake, ...parts }: ScrubApiParts) =>
       // check clears the alert.
       if (parts.store.damage() !== undefined) await requireIntactStructure(parts);
       const [last, progress] = await Promise.all([records.request(), records.progress()]).catch(
-        blameCorruption(parts),
+        reportAsCorruption(parts),
       );
       const isSame = last?.isHurried === !InBackground && last.ignoresBudget === IgnoreBudget;
       if (isSame && isRunning(last, progress)) return { WasRunning: true };
@@ -111,13 +111,13 @@ export const startScrub = ({ records, wake, ...parts }: ScrubApiParts) =>
           isHurried: !InBackground,
           ignoresBudget: IgnoreBudget,
         })
-        .catch(blameCorruption(parts));
+        .catch(reportAsCorruption(parts));
       wake();
       return { WasRunning: false };
     },
   });
 
-export const describeScrub = ({ records, deletionGuard, mender, hasBackup, ...parts }: ScrubApiParts) =>
+export const describeScrub = ({ records, deletionGuard, repairer, hasBackup, ...parts }: ScrubApiParts) =>
   operatorOperation({
     name: 'DescribeScrub',
     input: structure({}),
@@ -130,7 +130,7 @@ export const describeScrub = ({ records, deletionGuard, mender, hasBackup, ...pa
       requireNoCorruption(parts);
       // Read the findings last, so that they are complete whenever `Waiting` and `IsRunning` show no
       // remaining work.
-      const { waiting } = mender;
+      const { waiting } = repairer;
       const [request, progress] = [await records.request(), await records.progress()];
       const { listed, unlisted } = await records.firstFindings(MAX_LISTED);
       const inconsistency = await deletionGuard.findInconsistency();

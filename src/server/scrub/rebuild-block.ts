@@ -18,7 +18,7 @@ import type { BlockRow, NewBlock } from '../platform/audit/journal/store.ts';
 const SEARCH_MS = 60_000;
 
 /** The evidence that identifies the original block. A rebuild needs `header` or `successor`. */
-export interface BlockWitness {
+export interface BlockEvidence {
   readonly first: number;
   readonly end: number;
   /** The header, if it is authentic. */
@@ -41,20 +41,20 @@ type Block = Omit<NewBlock, 'mac'>;
  * data is wrong.
  */
 export async function rebuildBlock(
-  witness: BlockWitness,
+  evidence: BlockEvidence,
   backup: () => AsyncIterable<JournalBlock>,
 ): Promise<Block | undefined> {
-  const kept = witness.remains && (await blockWith(witness.remains.data, witness));
+  const kept = evidence.remains && (await blockWith(evidence.remains.data, evidence));
   if (kept !== undefined) return kept;
-  const data = await dataOf(backup(), witness);
-  return data && blockWith(data, witness);
+  const data = await dataOf(backup(), evidence);
+  return data && blockWith(data, evidence);
 }
 
 /**
  * Returns the block's data according to the backup. A restore regroups the same entries into different
  * blocks, so the backup's block boundaries may differ from the server's.
  */
-async function dataOf(blocks: AsyncIterable<JournalBlock>, { first, end }: BlockWitness) {
+async function dataOf(blocks: AsyncIterable<JournalBlock>, { first, end }: BlockEvidence) {
   const entries: JournalEntry[] = [];
   let bytes = 0;
   for await (const block of blocks) {
@@ -69,8 +69,8 @@ async function dataOf(blocks: AsyncIterable<JournalBlock>, { first, end }: Block
   return entries.length === end - first ? encodeBlock(entries) : undefined;
 }
 
-async function blockWith(data: Buffer, witness: BlockWitness): Promise<Block | undefined> {
-  const { first, end } = witness;
+async function blockWith(data: Buffer, evidence: BlockEvidence): Promise<Block | undefined> {
+  const { first, end } = evidence;
   let built: Block;
   try {
     built = buildBlock(first, entriesOfBlock({ first, count: end - first, data }), '', 0);
@@ -79,7 +79,7 @@ async function blockWith(data: Buffer, witness: BlockWitness): Promise<Block | u
   }
   const digest = hash('sha256', data);
   const header =
-    witness.header ?? (await findHeader({ ...JSON.parse(String(built.header)), digest }, witness));
+    evidence.header ?? (await findHeader({ ...JSON.parse(String(built.header)), digest }, evidence));
   return header && JSON.parse(String(header)).digest === digest ? { ...built, header, data } : undefined;
 }
 
@@ -87,7 +87,7 @@ async function blockWith(data: Buffer, witness: BlockWitness): Promise<Block | u
  * Searches for the header whose hash the successor recorded. The events determine the whole header except the
  * time at which the block was numbered, so the search tries one candidate time after another.
  */
-async function findHeader(known: BlockHeader, { successor, previous, remains }: BlockWitness) {
+async function findHeader(known: BlockHeader, { successor, previous, remains }: BlockEvidence) {
   if (successor === undefined) return undefined;
   const text = String(remains?.header ?? '');
   const link = previous ?? /"previous":"([0-9a-f]*)"/.exec(text)?.[1] ?? '';

@@ -28,15 +28,15 @@ import { schedule } from '../platform/jobs/job-record.ts';
 import { copyEventTo } from '../platform/service/custodians/copy-event.ts';
 import { operatorOperation } from '../platform/service/operator/operation.ts';
 import {
-  blameCorruption,
   type CorruptionParts,
   describeCorruption,
+  reportAsCorruption,
   requireIntactStructure,
   requireNoCorruption,
   restoreCommand,
 } from './corruption.ts';
 import type { Finding, ScrubRecords } from './records.ts';
-import type { Mender } from './repairer.ts';
+import type { Repairer } from './repairer.ts';
 import type { RowRepairs } from './rows.ts';
 
 const MAX_LISTED = 1000;
@@ -48,7 +48,7 @@ export interface RecoveryParts extends CorruptionParts {
   readonly rows: Rows;
   readonly records: ScrubRecords;
   readonly repairs: RowRepairs;
-  readonly mender: Pick<Mender, 'mend' | 'noteRepair'>;
+  readonly repairer: Pick<Repairer, 'repair' | 'noteRepair'>;
 }
 
 const digestInput = structure({ Digest: { type: 'string', max: 64 } });
@@ -103,7 +103,7 @@ const checkRows = (parts: RecoveryParts) =>
     audit: [],
     async run() {
       const { refused, damaged, blocks, isIncomplete, digest, hasAny } = await findUnusable(parts).catch(
-        blameCorruption(parts),
+        reportAsCorruption(parts),
       );
       if (hasAny) await parts.store.verify().catch(ignoreCorruption);
       // The rows can be listed, and accepted, while the repository is unavailable.
@@ -140,14 +140,14 @@ const putBackRows = (parts: RecoveryParts) =>
     readOnly: false,
     audit: ['Digest'],
     async run({ Digest }) {
-      const { freshRows, repairs, mender } = parts;
+      const { freshRows, repairs, repairer } = parts;
       const copies = await findCopies(parts, await requireSame(parts, Digest));
       for (const { copy, found } of copies.values()) {
         const { table, id } = copy;
         // A corrupt database has its own alert, and may be unable to store this one.
         if (parts.store.damage() === undefined) await repairs.alertIfDeciding(copy);
-        await repairs.write(copy, found, copy).catch(blameCorruption(parts));
-        await mender.noteRepair({ kind: 'row', table, id }, `row ${table} ${id}`);
+        await repairs.write(copy, found, copy).catch(reportAsCorruption(parts));
+        await repairer.noteRepair({ kind: 'row', table, id }, `row ${table} ${id}`);
       }
       await freshRows.compare();
       return { Count: copies.size };
@@ -176,7 +176,7 @@ const acceptRows = (parts: RecoveryParts) =>
     },
     audit: ['Digest'],
     async run({ Digest }, call) {
-      const { freshRows, rows, records, mender } = parts;
+      const { freshRows, rows, records, repairer } = parts;
       await requireIntactStructure(parts);
       const { refused, damaged, blocks, isIncomplete } = await requireSame(parts, Digest);
       await copyEventTo('all', call, rows);
@@ -189,11 +189,11 @@ const acceptRows = (parts: RecoveryParts) =>
         acceptedTable.upsert(ACCEPTED_ROW, await rows.get(acceptedTable, ACCEPTED_ROW), { time: call.time });
       const rebuild = schedule({ id: 'all', kind: INDEX_JOB, due: call.time, payload: {} });
       await call.commit(joinChanges(rebuild, isRecordUnusable ? {} : await record()));
-      await freshRows.accept(await giveUp(parts, { refused, damaged }, call.time));
+      await freshRows.accept(await markRowsLost(parts, { refused, damaged }, call.time));
       if (isRecordUnusable) await retryConflicts(async () => rows.commit(await record()));
       if (isIncomplete) freshRows.log.isIncomplete = false;
       await retryConflicts(freshRows.log.save);
-      await mender.mend(damaged.map(({ table, id }) => ({ kind: 'row', table, id })));
+      await repairer.repair(damaged.map(({ table, id }) => ({ kind: 'row', table, id })));
       for (const block of blocks) await records.setFinding(block.suspect, { ...block, state: 'given-up' });
       return { Count: refused.length + damaged.length };
     },
@@ -257,7 +257,8 @@ async function findCopies(
   for (const [key, copy] of wanted.length === 0 ? [] : await repairs.lookUp(wanted)) {
     const found = stored.get(key) ?? (await freshRows.readUnchecked(copy));
     const isReplaceable = stored.has(key) || (found?.version ?? 0) < copy.version;
-    if (isReplaceable && (await repairs.isWitnessed(copy, stored.get(key)))) copies.set(key, { copy, found });
+    if (isReplaceable && (await repairs.isCorroborated(copy, stored.get(key))))
+      copies.set(key, { copy, found });
   }
   return copies;
 }
@@ -267,7 +268,7 @@ async function findCopies(
  * table defines one. Returns the states that the audit log must accept. Until it has accepted them, those
  * rows are refused, so an interruption grants no access.
  */
-async function giveUp(
+async function markRowsLost(
   { freshRows, repairs }: RecoveryParts,
   { refused, damaged }: { readonly refused: readonly RefusedRow[]; readonly damaged: readonly Row[] },
   now: number,
@@ -281,14 +282,14 @@ async function giveUp(
   });
   const accepted: RefusedRow[] = [];
   for (const row of refused) {
-    const standIn = row.kind === 'missing' ? await repairs.standInFor(row, now) : undefined;
-    if (standIn !== undefined) await repairs.write(row, undefined, standIn);
-    accepted.push(standIn === undefined ? row : asFound(row, standIn));
+    const placeholder = row.kind === 'missing' ? await repairs.placeholderFor(row, now) : undefined;
+    if (placeholder !== undefined) await repairs.write(row, undefined, placeholder);
+    accepted.push(placeholder === undefined ? row : asFound(row, placeholder));
   }
   for (const row of damaged) {
-    const standIn = await repairs.standInFor(row, now);
-    await repairs.write(row, row, standIn);
-    if ((await freshRows.stateInJournal(row)) !== 'not-deciding') accepted.push(asFound(row, standIn));
+    const placeholder = await repairs.placeholderFor(row, now);
+    await repairs.write(row, row, placeholder);
+    if ((await freshRows.stateInJournal(row)) !== 'not-deciding') accepted.push(asFound(row, placeholder));
   }
   return accepted;
 }

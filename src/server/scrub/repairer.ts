@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { LruCache, MIB, smallValue } from '../../base/lru-cache.ts';
-import { asParty, SERVER } from '../../base/scheduling/party.ts';
+import { asParty, SERVER_PARTY } from '../../base/scheduling/party.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 import type { JsonObject } from '../../base/text/json.ts';
@@ -36,7 +36,7 @@ const MAX_REPORTS = 1000;
 export type Side = 'server' | 'backup';
 export const sideOf = ({ kind }: Suspect): Side => (kind === 'backup' ? 'backup' : 'server');
 
-export interface MenderParts {
+export interface RepairerParts {
   readonly examine: Examine;
   /** Returns the folder, database or bucket that has a suspect. */
   readonly placeOf: (suspect: Suspect) => string;
@@ -50,7 +50,7 @@ type Outcome = { readonly state: 'intact' } | (Pick<Finding, 'name' | 'reason'> 
 type State = 'mended' | Finding['state'];
 
 /** Repairs the suspects that checks and failed reads report, one batch at a time. */
-export class Mender {
+export class Repairer {
   /** The number of repairs that this process has made. */
   readonly repaired: Record<Side, number> = { server: 0, backup: 0 };
   /**
@@ -58,7 +58,7 @@ export class Mender {
    * wait for another repair, because that would deadlock.
    */
   afterRepairs: ((repaired: readonly Suspect[]) => Promise<void>) | undefined;
-  readonly #parts: MenderParts;
+  readonly #parts: RepairerParts;
   readonly #turns = new TaskQueue();
   readonly #reports = new Map<string, Suspect>();
   /** The suspects whose repair failed. A timer reports them again. */
@@ -75,7 +75,7 @@ export class Mender {
   /** The number of reports that are being repaired. */
   #taken = 0;
 
-  constructor(parts: MenderParts) {
+  constructor(parts: RepairerParts) {
     this.#parts = parts;
   }
 
@@ -108,7 +108,7 @@ export class Mender {
       if (this.#reports.size === 0) await this.#idle.sleep(RETRY_LOST_MS);
       else
         await this.#throttle.measure(BACKGROUND_SHARE, () =>
-          asParty(SERVER, () => this.mendReported(signal)),
+          asParty(SERVER_PARTY, () => this.repairReported(signal)),
         );
       if (!signal.aborted) await this.#throttle.pause();
     }
@@ -116,19 +116,19 @@ export class Mender {
   }
 
   /** Examines and repairs suspects. Rejects if one cannot be examined because of an outage. */
-  async mend(suspects: readonly Suspect[], signal?: AbortSignal): Promise<void> {
-    await this.#mendAll(suspects, signal);
+  async repair(suspects: readonly Suspect[], signal?: AbortSignal): Promise<void> {
+    await this.#repairAll(suspects, signal);
   }
 
   /**
    * Repairs the suspects that have been reported so far, and returns those that were repaired. Never rejects.
    */
-  async mendReported(signal?: AbortSignal): Promise<readonly Suspect[]> {
+  async repairReported(signal?: AbortSignal): Promise<readonly Suspect[]> {
     const suspects = [...this.#reports.values()];
     this.#reports.clear();
     this.#taken += suspects.length;
     try {
-      return await this.#mendAll(suspects, signal);
+      return await this.#repairAll(suspects, signal);
     } catch (error) {
       if (!signal?.aborted) this.#parts.log.warn('damage that a read has met was not examined', { error });
       this.#retry(suspects);
@@ -144,11 +144,11 @@ export class Mender {
   }
 
   /** Repairs and records damage that another part of the server has already confirmed. */
-  async note(suspect: Suspect, { name, mend }: Damage): Promise<void> {
-    await this.#record(suspect, { state: (await mend()) ? 'mended' : 'lost', name });
+  async note(suspect: Suspect, { name, repair }: Damage): Promise<void> {
+    await this.#record(suspect, { state: (await repair()) ? 'mended' : 'lost', name });
   }
 
-  #mendAll(suspects: readonly Suspect[], signal?: AbortSignal): Promise<readonly Suspect[]> {
+  #repairAll(suspects: readonly Suspect[], signal?: AbortSignal): Promise<readonly Suspect[]> {
     return this.#turns.run(async () => {
       const repaired: Suspect[] = [];
       const failed: Suspect[] = [];
@@ -190,7 +190,7 @@ export class Mender {
     try {
       damage = await this.#parts.examine(suspect, batch);
       if (damage === undefined) return { state: 'intact' };
-      return { state: (await damage.mend()) ? 'mended' : 'lost', name: damage.name };
+      return { state: (await damage.repair()) ? 'mended' : 'lost', name: damage.name };
     } catch (error) {
       if (damage !== undefined) return { state: 'pending', name: damage.name, reason: messageOf(error) };
       if (isOutage(error)) throw error;

@@ -3,12 +3,12 @@
  * replacing of the repository's files.
  */
 
-import type { BackupCopies, MendedFile } from '../backup/copies/contract.ts';
+import type { BackupCopies, RepairedFile } from '../backup/copies/contract.ts';
 import { type Check, type Damage, inBatches, type Step, type Suspect } from './contract.ts';
 import type { ScrubRecords } from './records.ts';
 
 export interface RepositoryParts {
-  readonly copies: Pick<BackupCopies, 'findMissing' | 'checkFiles' | 'mend'>;
+  readonly copies: Pick<BackupCopies, 'findMissing' | 'checkFiles' | 'repair'>;
   readonly isBucket: boolean;
   readonly everyMs: () => number;
 }
@@ -81,22 +81,22 @@ async function* stepsOf(
  * which takes a snapshot.
  */
 export class RepositoryRepairs {
-  readonly #copies: Pick<BackupCopies, 'mend'> | undefined;
+  readonly #copies: Pick<BackupCopies, 'repair'> | undefined;
   readonly #records: Pick<ScrubRecords, 'repairs'>;
-  readonly #calls = new WeakMap<readonly Suspect[], Promise<readonly MendedFile[]>>();
+  readonly #calls = new WeakMap<readonly Suspect[], Promise<readonly RepairedFile[]>>();
   #asked: readonly string[] = [];
 
-  constructor(copies: Pick<BackupCopies, 'mend'> | undefined, records: Pick<ScrubRecords, 'repairs'>) {
+  constructor(copies: Pick<BackupCopies, 'repair'> | undefined, records: Pick<ScrubRecords, 'repairs'>) {
     this.#copies = copies;
     this.#records = records;
   }
 
   async examine(file: string, batch: readonly Suspect[]): Promise<Damage | undefined> {
-    let results: readonly MendedFile[];
+    let results: readonly RepairedFile[];
     try {
-      results = await this.#calls.getOrInsertComputed(batch, () => this.#mendAll(batch));
+      results = await this.#calls.getOrInsertComputed(batch, () => this.#repairAll(batch));
     } catch (error) {
-      return { name: `file ${file}`, mend: () => Promise.reject(error) };
+      return { name: `file ${file}`, repair: () => Promise.reject(error) };
     }
     const result = results.find(({ name }) => name === file);
     return result && this.#damageOf(result);
@@ -106,14 +106,14 @@ export class RepositoryRepairs {
    * Converts a result that the backup writer has reported into damage. Returns undefined if this class
    * requested that repair, or if it is already recorded.
    */
-  async reportedBy(result: MendedFile): Promise<Damage | undefined> {
+  async reportedBy(result: RepairedFile): Promise<Damage | undefined> {
     return this.#asked.includes(result.name) ? undefined : this.#damageOf(result);
   }
 
-  async #mendAll(batch: readonly Suspect[]): Promise<readonly MendedFile[]> {
+  async #repairAll(batch: readonly Suspect[]): Promise<readonly RepairedFile[]> {
     this.#asked = batch.flatMap((suspect) => (suspect.kind === 'backup' ? [suspect.file] : []));
     try {
-      return (await this.#copies?.mend(this.#asked)) ?? [];
+      return (await this.#copies?.repair(this.#asked)) ?? [];
     } finally {
       this.#asked = [];
     }
@@ -123,10 +123,10 @@ export class RepositoryRepairs {
    * Converts a result into damage. A file that a new snapshot has superseded stays damaged until it is
    * pruned, so it is reported only the first time.
    */
-  async #damageOf({ name: file, outcome }: MendedFile): Promise<Damage | undefined> {
+  async #damageOf({ name: file, outcome }: RepairedFile): Promise<Damage | undefined> {
     const name = `file ${file}${outcome === 'superseded' ? ', by a new snapshot' : ''}`;
     const isKnown =
       outcome === 'superseded' && (await this.#records.repairs()).some((each) => each.name === name);
-    return isKnown ? undefined : { name, mend: async () => outcome !== 'lost' };
+    return isKnown ? undefined : { name, repair: async () => outcome !== 'lost' };
   }
 }

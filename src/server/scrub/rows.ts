@@ -4,12 +4,12 @@
  * An authentic copy is not necessarily current: the backup may lag, or an attacker may have removed its
  * newest recovery points. An attacker with write access to the database could then damage the row of a
  * revoked permission, so that the repair brings back its earlier state. A copy is therefore used only with
- * corroborating evidence that it equals the row that was damaged. See `isWitnessed`.
+ * corroborating evidence that it equals the row that was damaged. See `isCorroborated`.
  */
 
 import { type Clock, DAY_MS } from '../../base/clock.ts';
 import { assertDefined } from '../../base/ids.ts';
-import type { BackupCopies, WantedRow } from '../backup/copies/contract.ts';
+import type { BackupCopies, RequiredRow } from '../backup/copies/contract.ts';
 import { HAND_OVER_ROW, progressTable } from '../backup/nodes/records.ts';
 import { recordTampering } from '../log-tree/tampering.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
@@ -89,15 +89,15 @@ export class RowRepairs {
   async examine({ table, id }: RowSuspect, batch: readonly Suspect[]): Promise<Damage | undefined> {
     const found = await this.readDamaged({ table, id });
     if (found === undefined) return undefined;
-    const mend = async (): Promise<boolean> => {
+    const repair = async (): Promise<boolean> => {
       if (isDisposable(found, this.#parts.tables)) return this.write(found, found, undefined);
       const lookUp = () => this.lookUp(batch.filter((each) => each.kind === 'row'));
       const copy = (await this.#lookups.getOrInsertComputed(batch, lookUp)).get(keyOf(found));
-      if (copy === undefined || !(await this.isWitnessed(copy, found))) return false;
+      if (copy === undefined || !(await this.isCorroborated(copy, found))) return false;
       await this.alertIfDeciding(found);
       return this.write(found, found, copy);
     };
-    return { name: `row ${table} ${id}`, mend };
+    return { name: `row ${table} ${id}`, repair };
   }
 
   /** Raises the alert for tampering if the row affects authorization. Call it before the repair. */
@@ -121,7 +121,7 @@ export class RowRepairs {
    */
   async lookUp(refs: readonly RowRef[]): Promise<ReadonlyMap<string, Row>> {
     const { copies, authenticator, freshRows } = this.#parts;
-    const wanted = refs.map(async ({ table, id }): Promise<WantedRow> => {
+    const wanted = refs.map(async ({ table, id }): Promise<RequiredRow> => {
       const current = await freshRows.stateInJournal({ table, id });
       return typeof current === 'string' || current.state === ABSENT
         ? { table, id }
@@ -141,7 +141,7 @@ export class RowRepairs {
    * version and content, and either identifies one state. An attacker could plant an old MAC or old content,
    * but could just as well write back the whole old row.
    */
-  async isWitnessed(copy: Row, found: Row | undefined): Promise<boolean> {
+  async isCorroborated(copy: Row, found: Row | undefined): Promise<boolean> {
     const current = await this.#parts.freshRows.stateInJournal(copy);
     if (current !== 'not-deciding') return current !== 'unknown' && current.state === stateOf(copy);
     return (
@@ -150,7 +150,7 @@ export class RowRepairs {
   }
 
   /** Returns the placeholder for a lost row, or undefined if its table defines none. */
-  async standInFor({ table, id }: RowRef, now: number): Promise<Row | undefined> {
+  async placeholderFor({ table, id }: RowRef, now: number): Promise<Row | undefined> {
     const { tables, authenticator } = this.#parts;
     const value = tables.allTables.find(({ name }) => name === table)?.standIn?.(id, now);
     if (value === undefined) return undefined;

@@ -17,7 +17,7 @@ import { isBucketUrl } from '../platform/bucket/settings.ts';
 import type { Store } from '../platform/database/contract.ts';
 import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import type { Leader } from '../platform/database/leader.ts';
-import type { FrontRows, LogAuthenticator, TableChanges } from '../platform/database/rows-contract.ts';
+import type { ApiProcessRows, LogAuthenticator, TableChanges } from '../platform/database/rows-contract.ts';
 import type { Tables } from '../platform/database/table.ts';
 import type { ServiceHost } from '../platform/service/host.ts';
 import { type EventParts, encodeServerEvent } from '../platform/service/server-event.ts';
@@ -31,14 +31,14 @@ import { type JobParts, ScrubJob } from './job.ts';
 import { examineSegment, logCheck, segmentOf } from './log.ts';
 import { failingChecks, readScrubState } from './problems.ts';
 import { REQUEST_ROW, type Finding as Recorded, ScrubRecords, scrubTable } from './records.ts';
-import { Mender, type MenderParts, RETRY_LOST_MS, sideOf } from './repairer.ts';
+import { RETRY_LOST_MS, Repairer, type RepairerParts, sideOf } from './repairer.ts';
 import { RepositoryRepairs, repositoryChecks } from './repository.ts';
 import { RowRepairs, rowsCheck } from './rows.ts';
 import { examineTiles, nameOfBundle, tilesCheck } from './tiles.ts';
 
 export interface ScrubStart extends StartContext {
   readonly store: Store;
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   readonly tables: Tables;
   readonly freshRows: FreshRows;
   readonly authenticator: LogAuthenticator;
@@ -58,14 +58,14 @@ export interface ScrubStart extends StartContext {
 }
 
 export interface Scrub extends StartedScrub {
-  readonly mender: Mender;
+  readonly repairer: Repairer;
   /** Returns the checks that cannot finish. */
   failingChecks(): Promise<readonly string[]>;
   /**
    * Repairs the audit log blocks whose damage caused recovery mode. Returns whether a restart would now end
    * recovery mode.
    */
-  mendHold(): Promise<boolean>;
+  repairInRecoveryMode(): Promise<boolean>;
   /**
    * Starts the background checks and repairs. `restart` is called if a repair removes the cause of recovery
    * mode.
@@ -74,55 +74,59 @@ export interface Scrub extends StartedScrub {
 }
 
 export const journalTo =
-  (events: EventParts): MenderParts['journal'] =>
+  (events: EventParts): RepairerParts['journal'] =>
   (name, facts) =>
     events.journal.append(encodeServerEvent(events, name, facts));
 
 /**
  * Creates the scrub, and begins to collect reports of failed reads. Call `run` to start the background work.
  */
-export async function openScrub(front: ScrubStart): Promise<Scrub> {
-  const { clock, log, rows, freshRows, copies, events } = front;
-  const records = new ScrubRecords(rows, front.store);
-  const parts = await partsOf(front, records);
-  const mender = new Mender({
+export async function openScrub(apiProcess: ScrubStart): Promise<Scrub> {
+  const { clock, log, rows, freshRows, copies, events } = apiProcess;
+  const records = new ScrubRecords(rows, apiProcess.store);
+  const parts = await partsOf(apiProcess, records);
+  const repairer = new Repairer({
     examine: examinerOf(parts),
-    placeOf: placesOf(front),
+    placeOf: placesOf(apiProcess),
     records,
     journal: journalTo(events),
     clock,
     log,
   });
-  await reportFailedReads(front, parts, mender);
+  await reportFailedReads(apiProcess, parts, repairer);
   const leading: Leading = { job: undefined };
   return {
-    store: front.store,
-    settings: front.settings,
-    database: front.database,
+    store: apiProcess.store,
+    settings: apiProcess.settings,
+    database: apiProcess.database,
     copies,
     records,
     freshRows,
     rows,
     repairs: parts.rows,
-    deletionGuard: front.deletionGuard,
-    mender,
+    deletionGuard: apiProcess.deletionGuard,
+    repairer,
     wake: () => leading.job?.wake(),
     hasBackup: copies !== undefined,
     // While the backup awaits a retry, report nothing here. A row or an object that stays damaged has a
     // finding, which raises the alert anyway.
     pruningStopped: () => (copies?.awaitsRetry ? undefined : copies?.pruningStopped),
     failingChecks: async () => failingChecks(await readScrubState(records)),
-    async mendHold() {
+    async repairInRecoveryMode() {
       if (freshRows.mode !== 'held') return false;
-      const repaired = await mender.mendReported();
-      return endsHold(front, records, repaired);
+      const repaired = await repairer.repairReported();
+      return endsRecoveryMode(apiProcess, records, repaired);
     },
     run(restart) {
-      mender.afterRepairs = async (repaired) => {
-        if (await endsHold(front, records, repaired)) restart();
-        else await resumePruning(front, records);
+      repairer.afterRepairs = async (repaired) => {
+        if (await endsRecoveryMode(apiProcess, records, repaired)) restart();
+        else await resumePruning(apiProcess, records);
       };
-      runInBackground(front, { checks: checksOf(front, parts, records), mender, records }, leading);
+      runInBackground(
+        apiProcess,
+        { checks: checksOf(apiProcess, parts, records), repairer, records },
+        leading,
+      );
     },
   };
 }
@@ -134,10 +138,10 @@ interface Leading {
   job: ScrubJob | undefined;
 }
 
-async function partsOf(front: ScrubStart, records: ScrubRecords) {
-  const { settings, live, rows, copies, tiles, authenticator } = front;
+async function partsOf(apiProcess: ScrubStart, records: ScrubRecords) {
+  const { settings, live, rows, copies, tiles, authenticator } = apiProcess;
   const everyMs = () => live.current.scrubDays * DAY_MS;
-  const started = await front.host.use(s3Service);
+  const started = await apiProcess.host.use(s3Service);
   const { s3 } = started;
   const content: ContentParts = {
     rows,
@@ -154,9 +158,15 @@ async function partsOf(front: ScrubStart, records: ScrubRecords) {
     everyMs,
     content,
     failedReads: started.failedReads,
-    log: { store: front.journalStore, journal: front.events.journal, authenticator, copies, everyMs },
+    log: {
+      store: apiProcess.journalStore,
+      journal: apiProcess.events.journal,
+      authenticator,
+      copies,
+      everyMs,
+    },
     tiles: { rows, tiles, copies, everyMs },
-    rows: new RowRepairs(front),
+    rows: new RowRepairs(apiProcess),
     objects: new ContentRepairs(content),
     files: new RepositoryRepairs(copies, records),
   };
@@ -179,7 +189,7 @@ const examinerOf =
     }
   };
 
-function placesOf({ settings: { data, objects, backup }, database }: ScrubStart): MenderParts['placeOf'] {
+function placesOf({ settings: { data, objects, backup }, database }: ScrubStart): RepairerParts['placeOf'] {
   const places: Record<Suspect['kind'], string> = {
     row: database ?? data,
     content: objects ?? join(data, 'objects'),
@@ -190,8 +200,8 @@ function placesOf({ settings: { data, objects, backup }, database }: ScrubStart)
   return ({ kind }) => places[kind];
 }
 
-function checksOf(front: ScrubStart, parts: Parts, records: ScrubRecords): JobParts['checks'] {
-  const { copies, settings } = front;
+function checksOf(apiProcess: ScrubStart, parts: Parts, records: ScrubRecords): JobParts['checks'] {
+  const { copies, settings } = apiProcess;
   const { list } = parts.content.content;
   const isBucket = isBucketUrl(settings.backup ?? '');
   // Examining content reads all of it from both the server and the backup, and buckets charge for reads.
@@ -202,10 +212,10 @@ function checksOf(front: ScrubStart, parts: Parts, records: ScrubRecords): JobPa
       ? parts.objects.isGone(finding.suspect)
       : sideOf(finding.suspect) === 'server';
   const ofServer = [
-    ...(front.database === undefined ? [structureCheck(front)] : []),
+    ...(apiProcess.database === undefined ? [structureCheck(apiProcess)] : []),
     findingsCheck('the server', () => RETRY_LOST_MS, records, isCheap),
     findingsCheck('buckets', parts.everyMs, records, isCostly),
-    rowsCheck(front),
+    rowsCheck(apiProcess),
     logCheck(parts.log),
     tilesCheck(parts.tiles),
     ...(list ? [listingCheck(parts.content, list)] : []),
@@ -222,8 +232,8 @@ function checksOf(front: ScrubStart, parts: Parts, records: ScrubRecords): JobPa
     ...(copies ? repositoryChecks({ copies, isBucket, everyMs: parts.everyMs }) : []),
   ];
   // A repair of the backup needs a new snapshot, and none is taken from a corrupt database.
-  const canRepairBackup = () => front.isBackupActive() && front.store.damage() === undefined;
-  return () => (front.isPaused() ? [] : [...ofServer, ...(canRepairBackup() ? ofBackup : [])]);
+  const canRepairBackup = () => apiProcess.isBackupActive() && apiProcess.store.damage() === undefined;
+  return () => (apiProcess.isPaused() ? [] : [...ofServer, ...(canRepairBackup() ? ofBackup : [])]);
 }
 
 type IsWanted = (finding: Recorded) => MaybePromise<boolean>;
@@ -250,44 +260,44 @@ async function* stepsOfFindings(records: ScrubRecords, isWanted: IsWanted): Asyn
 }
 
 /** Subscribes to the damage that other components detect, and queues it for repair. */
-async function reportFailedReads(front: ScrubStart, parts: Parts, mender: Mender): Promise<void> {
-  const { rows, events, tiles, copies, log, closing } = front;
+async function reportFailedReads(apiProcess: ScrubStart, parts: Parts, repairer: Repairer): Promise<void> {
+  const { rows, events, tiles, copies, log, closing } = apiProcess;
   const failed = (error: unknown) => log.warn('damage that a read has met was not recorded', { error });
   const reportEntry = async (index: number) =>
-    mender.report({ kind: 'log', segment: await segmentOf(parts.log, index) });
+    repairer.report({ kind: 'log', segment: await segmentOf(parts.log, index) });
   const reportFinding = async (finding: Finding): Promise<void> => {
-    if (finding.kind === 'content') (await suspectsOfCopy(parts.content, finding)).forEach(mender.report);
+    if (finding.kind === 'content') (await suspectsOfCopy(parts.content, finding)).forEach(repairer.report);
     if (finding.kind !== 'file') return;
     const damage = await parts.files.reportedBy(finding);
-    if (damage !== undefined) await mender.note({ kind: 'backup', file: finding.name }, damage);
+    if (damage !== undefined) await repairer.note({ kind: 'backup', file: finding.name }, damage);
   };
   const lookups: Promise<void>[] = [];
-  closing.defer(rows.damage.subscribe((row) => mender.report({ kind: 'row', ...row })));
+  closing.defer(rows.damage.subscribe((row) => repairer.report({ kind: 'row', ...row })));
   // A new subscriber immediately receives the damaged blocks that were found during startup. Wait until those
-  // are queued, because `mendHold` needs them.
+  // are queued, because `repairInRecoveryMode` needs them.
   const stopReplay = events.journal.damage.subscribe((index) => lookups.push(reportEntry(index)));
   stopReplay();
   closing.defer(events.journal.damage.subscribe((index) => void reportEntry(index).catch(failed)));
   await Promise.all(lookups);
-  parts.failedReads.on('damage', (read) => mender.report({ kind: 'content', ...read }));
+  parts.failedReads.on('damage', (read) => repairer.report({ kind: 'content', ...read }));
   copies?.onFinding((finding) => void reportFinding(finding).catch(failed));
   tiles.onDamage = (bundle, isRebuilt) => {
-    if (isRebuilt) mender.noteRepair({ kind: 'tiles', bundle }, nameOfBundle(bundle)).catch(failed);
-    else mender.report({ kind: 'tiles', bundle });
+    if (isRebuilt) repairer.noteRepair({ kind: 'tiles', bundle }, nameOfBundle(bundle)).catch(failed);
+    else repairer.report({ kind: 'tiles', bundle });
   };
 }
 
 function runInBackground(
-  front: ScrubStart,
-  work: Pick<JobParts, 'checks' | 'records'> & { mender: Mender },
+  apiProcess: ScrubStart,
+  work: Pick<JobParts, 'checks' | 'records'> & { repairer: Repairer },
   leading: Leading,
 ): void {
-  const { live, clock, log, closing, rows, leader } = front;
+  const { live, clock, log, closing, rows, leader } = apiProcess;
   const stopping = new AbortController();
-  const mending = work.mender.run(stopping.signal);
+  const repairing = work.repairer.run(stopping.signal);
   closing.defer(() => {
     stopping.abort();
-    return mending;
+    return repairing;
   });
   const hasRequest = (changes: TableChanges) =>
     changes === 'unknown' || changes.some(({ id }) => id === REQUEST_ROW);
@@ -305,7 +315,11 @@ function runInBackground(
  * Returns whether the server is in recovery mode, and these repairs have fixed the last damage in its audit
  * log.
  */
-async function endsHold({ freshRows }: ScrubStart, records: ScrubRecords, repaired: readonly Suspect[]) {
+async function endsRecoveryMode(
+  { freshRows }: ScrubStart,
+  records: ScrubRecords,
+  repaired: readonly Suspect[],
+) {
   if (freshRows.mode !== 'held' || !repaired.some(({ kind }) => kind === 'log')) return false;
   for await (const { suspect, state } of records.findings())
     if (suspect.kind === 'log' && state !== 'given-up') return false;
@@ -319,5 +333,5 @@ async function endsHold({ freshRows }: ScrubStart, records: ScrubRecords, repair
 async function resumePruning({ copies, leader, isBackupActive }: ScrubStart, records: ScrubRecords) {
   if (copies?.pruningStopped === undefined || !leader.isLeading || !isBackupActive()) return;
   const { listed } = await records.firstFindings(100);
-  if (!listed.some(({ suspect }) => sideOf(suspect) === 'server')) await copies.mend([]);
+  if (!listed.some(({ suspect }) => sideOf(suspect) === 'server')) await copies.repair([]);
 }

@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 /** The fraction of the time that the scrub may work in the background. */
 export const BACKGROUND_SHARE = 1 / 25;
 /** The fraction of the time that the scrub may work while an operator is waiting for it. */
-export const HURRIED_SHARE = 1 / 2;
+export const FOREGROUND_SHARE = 1 / 2;
 /** Timers are not precise enough for pauses after less work than this. */
 const WORK_MS = 5;
 

@@ -36,11 +36,11 @@ export const tilesCheck = ({ rows, tiles, everyMs }: TileParts): Check => ({
   name: 'tiles of the audit log',
   everyMs,
   async *walk(cursor = '0') {
-    const record = (yield* readMended(treeTable.name, TREE_ROW, () => readRecord(rows)))?.value;
+    const record = (yield* readRepaired(treeTable.name, TREE_ROW, () => readRecord(rows)))?.value;
     if (record === undefined) return;
     for (let bundle = Math.max(Number(cursor), firstBundle(record)); hasBundle(record, bundle); bundle++) {
       const id = bundleId(record.prefix, bundle);
-      const found = yield* readMended(bundleTable.name, id, () => tiles.inspect(record, bundle));
+      const found = yield* readRepaired(bundleTable.name, id, () => tiles.inspect(record, bundle));
       const step = { cursor: String(bundle + 1), items: 1, bytes: BUNDLE_BYTES };
       yield found?.isIntact === false ? { ...step, suspects: [{ kind: 'tiles', bundle }] } : step;
     }
@@ -51,7 +51,7 @@ export const tilesCheck = ({ rows, tiles, everyMs }: TileParts): Check => ({
  * Calls `read`. If a row that it needs is damaged, this yields the row for repair and then retries once.
  * Returns undefined if the row stays damaged, in which case the row has its own finding.
  */
-async function* readMended<T>(
+async function* readRepaired<T>(
   table: string,
   id: string,
   read: () => Promise<T>,
@@ -79,7 +79,7 @@ export async function examineTiles(parts: TileParts, number: number): Promise<Da
   if (isIntact || (await tiles.rebuildIfDamaged(record, number))) return undefined;
   return {
     name: nameOfBundle(number),
-    mend: async () => bundle !== undefined && takeFromBackup(parts, bundle),
+    repair: async () => bundle !== undefined && takeFromBackup(parts, bundle),
   };
 }
 

@@ -105,7 +105,7 @@ export const TRUST_VARIABLES = {
 } as const satisfies Record<string, Access>;
 
 /** Returns what the API process needs besides its program and the system's folders. */
-export function frontNeeds(settings: Settings): readonly Need[] {
+export function apiProcessNeeds(settings: Settings): readonly Need[] {
   const named = (setting: string) => (place: Place) => ({ ...place, setting });
   return [
     ...settingRows.flatMap(({ name, key }) => {

@@ -9,7 +9,7 @@ import type { Log } from '../../base/log.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 import type { JsonObject } from '../../base/text/json.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
-import type { FrontRows, RowsChange, Stored } from '../platform/database/rows-contract.ts';
+import type { ApiProcessRows, RowsChange, Stored } from '../platform/database/rows-contract.ts';
 import type { LiveSettings } from './live.ts';
 import { SHARED_SETTINGS_ROW as ROW, sharedSettingsTable as table } from './shared-row.ts';
 import { settingRows } from './table.ts';
@@ -21,13 +21,13 @@ const ROOTS = 'attestation-roots';
 /** Keeps this node's settings in line with the row that all nodes share. */
 export class SharedSettings {
   readonly #live: LiveSettings;
-  readonly #rows: FrontRows;
+  readonly #rows: ApiProcessRows;
   readonly #ownRoots: string | null;
   readonly #loads = new TaskQueue();
   #stored: Stored<JsonObject> | undefined;
   #atStart: JsonObject = {};
 
-  private constructor(live: LiveSettings, rows: FrontRows, ownRoots: string | undefined) {
+  private constructor(live: LiveSettings, rows: ApiProcessRows, ownRoots: string | undefined) {
     this.#live = live;
     this.#rows = rows;
     this.#ownRoots = ownRoots ?? null;
@@ -36,7 +36,7 @@ export class SharedSettings {
   /**
    * Applies the row to `live` from now on. `roots` is the content of this node's file of attestation roots.
    */
-  static async open(live: LiveSettings, rows: FrontRows, roots: string | undefined, log: Log) {
+  static async open(live: LiveSettings, rows: ApiProcessRows, roots: string | undefined, log: Log) {
     const settings = new SharedSettings(live, rows, roots);
     await settings.#write((stored) => ({ ...settings.#own(), ...stored }));
     rows.watch(table, () => settings.load());

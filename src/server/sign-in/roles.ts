@@ -10,7 +10,7 @@ import type { HttpHead } from '../../base/net/http-head.ts';
 import { statusOf } from '../platform/api/errors.ts';
 import type { BufferedRoute, Protocol, Reply } from '../platform/api/protocol.ts';
 import { bindOperation } from '../platform/api/services.ts';
-import { findAdmittingRoles, type StartedSts } from '../services/sts/index.ts';
+import { findAssumableRoles, type StartedSts } from '../services/sts/index.ts';
 import { ROLES_PATH, type Roles } from './documents.ts';
 
 const NAME = 'ListSignInRoles';
@@ -72,7 +72,7 @@ const listRoles = (sts: StartedSts): Operation => ({
   async resolve(_input, call: Call<never>) {
     const { account } = call;
     const person = assertDefined(call.caller.person, 'person');
-    const answer = { account, person, roles: await findAdmittingRoles(sts, call, person) };
+    const answer = { account, person, roles: await findAssumableRoles(sts, call, person) };
     if (answer.roles.length === 0) throw new NoRole(answer);
     const target = { action: `sts:${NAME}`, resource: '*', account, needsNoPermission: true } as const;
     return { resolved: answer, targets: [target] };

@@ -36,7 +36,7 @@ export const RETRIEVAL_SOCKET = 'retrieval.sock';
  * - `drain`: finish pending requests, accept no new ones, then exit with 0. `isStop` is false if another API
  *   process will follow.
  */
-export type ToFront =
+export type ToApiProcess =
   | { readonly type: 'settings'; readonly settings: JsonObject; readonly wasReady: boolean }
   | { readonly type: 'engine'; readonly lane: Lane; readonly restarts: number }
   | { readonly type: 'silent'; readonly lane: Lane; readonly silent: boolean }
@@ -61,7 +61,7 @@ export type ToFront =
  * - `stopped`: the API process has closed everything. `problem` describes why the backup is incomplete, and
  *   is empty if it is not.
  */
-export type FromFront =
+export type FromApiProcess =
   | { readonly type: 'pair-lost'; readonly lane: Lane }
   | { readonly type: 'hsm-host-wanted' }
   | { readonly type: 'volume-host-wanted' }
@@ -79,7 +79,7 @@ export interface Addresses {
   readonly consoleUrl?: string | undefined;
 }
 
-export interface FrontChannel {
+export interface ApiProcessChannel {
   /** The socket is paused. */
   engine(lane: Lane, socket: Socket, restarts: number): void;
   silent(lane: Lane, silent: boolean): void;
@@ -96,10 +96,10 @@ export interface FrontChannel {
  * Handles the messages of the supervisor. MUST be called once, before the first await of the API process's
  * main module.
  */
-export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
+export function listenToSupervisor(channel: ApiProcessChannel): SupervisorChannel {
   const settings = Promise.withResolvers<JsonObject>();
   let wasReady = false;
-  process.on('message', (message: ToFront, socket: unknown) => {
+  process.on('message', (message: ToApiProcess, socket: unknown) => {
     if (message.type === 'settings') {
       wasReady = message.wasReady;
       settings.resolve(message.settings);
@@ -114,7 +114,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
     else if (message.type === 'volume-host') channel.volumeHost(socket as Socket);
     else channel.engine(message.lane, socket as Socket, message.restarts);
   });
-  const send = (message: FromFront, done: () => void = () => undefined): void => {
+  const send = (message: FromApiProcess, done: () => void = () => undefined): void => {
     // Sending fails if the supervisor has ended; this process then ends too (exitWithParent).
     process.send?.(message, undefined, undefined, done);
   };
@@ -159,7 +159,7 @@ const isAddress = (value: unknown): boolean =>
   typeof value === 'string' && /^https?:\/\/[^\s\p{C}"'`\\;&|<>()$]+$/u.test(value);
 
 /** Whether an IPC message has a known type and the fields that its type requires. */
-export function isFromFront(message: unknown): message is FromFront {
+export function isFromApiProcess(message: unknown): message is FromApiProcess {
   const {
     type,
     lane,

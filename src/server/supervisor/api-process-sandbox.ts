@@ -8,7 +8,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import type { LaunchPlan, Need } from '../../base/processes/confinement.ts';
 import { programFile } from '../../base/program-file.ts';
 import { hsmHomeProbes } from '../../keys/hsm-host/home.ts';
-import { frontNeeds } from '../settings/sandbox-paths.ts';
+import { apiProcessNeeds } from '../settings/sandbox-paths.ts';
 import type { Settings } from '../settings/settings.ts';
 
 /** Whether to use the sandbox. A development server has no real keys, and starts faster without it. */
@@ -18,9 +18,13 @@ export const isSandboxed = ({ sandbox, dev }: Settings): boolean => sandbox === 
  * Returns the API process's plan. `more` has the paths that do not follow from the settings alone. Nothing in
  * the plan may come from a file that the API process can write.
  */
-export function frontPlan(settings: Settings, settingsFile?: string, more: readonly Need[] = []): LaunchPlan {
+export function apiProcessPlan(
+  settings: Settings,
+  settingsFile?: string,
+  more: readonly Need[] = [],
+): LaunchPlan {
   const { seal, data, recoveryFolder, keyHost, keyHostKey } = settings;
-  const needs = [...frontNeeds(settings), ...more];
+  const needs = [...apiProcessNeeds(settings), ...more];
   // In a container, the seal is a private copy of a secret that is mounted beside the other secrets.
   const besideFiles = needs.filter(({ access }) => access === 'file').map(({ path }) => dirname(path));
   const copies = [

@@ -80,7 +80,7 @@ export class Engines implements RunningEngines {
 
   /** Creates a new socket pair between the API process and the engine, unless one is already pending. */
   requestPair(lane: Lane): void {
-    void this.#pairWithFront(lane);
+    void this.#pairWithApiProcess(lane);
   }
 
   pid(lane: Lane): number | undefined {
@@ -180,7 +180,7 @@ export class Engines implements RunningEngines {
     engine.ready = true;
     engine.wasReady = true;
     void this.#pairEngines();
-    void this.#pairWithFront(lane);
+    void this.#pairWithApiProcess(lane);
   }
 
   #ended(lane: Lane, code: number | null): boolean {
@@ -217,7 +217,7 @@ export class Engines implements RunningEngines {
     this.#send('slow', { type: 'peer' }, pair[1]);
   }
 
-  async #pairWithFront(lane: Lane): Promise<void> {
+  async #pairWithApiProcess(lane: Lane): Promise<void> {
     const engine = this.#engines[lane];
     if (engine.pairing || this.#stopping || !engine.ready) return;
     engine.pairing = true;

@@ -10,7 +10,7 @@ import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { isWithin } from '../../base/files/disks.ts';
 import { createLog } from '../../base/wire/process-log.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
-import { findHsmHome, wantedHsmHome } from '../../keys/hsm-host/home.ts';
+import { desiredHsmHome, findHsmHome } from '../../keys/hsm-host/home.ts';
 import type { Settings } from '../settings/settings.ts';
 import { isSandboxed } from './api-process-sandbox.ts';
 import { moveHsmFiles } from './hsm-files.ts';
@@ -28,7 +28,7 @@ export async function claimHsmHome(settings: Settings): Promise<HsmHome> {
   const { data } = settings;
   const inData = { path: data, [Symbol.dispose]: () => undefined };
   const isOptional = (): boolean => settings.hsmFiles === null && findHsmHome(settings) === data;
-  const path = wantedHsmHome(settings);
+  const path = desiredHsmHome(settings);
   if (path === data || (isOptional() && !canMoveBesideData(settings))) return inData;
   try {
     using closing = new DisposableStack();

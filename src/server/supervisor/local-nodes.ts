@@ -62,7 +62,7 @@ export function superviseNodes(nodes: readonly SupervisorOptions[]): Pick<Superv
     startSupervisor({
       ...node,
       isSealShared: nodes.length > 1,
-      onReloadWanted() {
+      onReloadRequested() {
         for (const each of all) each.reload();
       },
       onFatal(message) {

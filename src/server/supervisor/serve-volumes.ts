@@ -19,7 +19,7 @@ import { hostIdPath, VOLUME_HOST, volumesPath } from '../../keys/volume-host/lay
 import type { Settings } from '../settings/settings.ts';
 import { volumeAddress } from '../settings/volumes.ts';
 import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
-import { frontPlan, isSandboxed, volumeHostPlan } from './api-process-sandbox.ts';
+import { apiProcessPlan, isSandboxed, volumeHostPlan } from './api-process-sandbox.ts';
 import { claimFolder } from './claim-folder.ts';
 import { ensureMachineId } from './machine-id.ts';
 import { machineState, onStopRequest, serveMachineSocket } from './machine-socket.ts';
@@ -38,7 +38,8 @@ export async function serveVolumes(settings: Settings): Promise<ServedVolumes> {
   const host: VolumeProcess = new VolumeProcess({
     data,
     listen: volumeAddress(settings),
-    sandbox: () => (isSandboxed(settings) ? volumeHostPlan(frontPlan({ ...settings, data })) : undefined),
+    sandbox: () =>
+      isSandboxed(settings) ? volumeHostPlan(apiProcessPlan({ ...settings, data })) : undefined,
     onPair: (pair) => listener.join(pair),
     log,
     backoff: defaultBackoff,

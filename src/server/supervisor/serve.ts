@@ -29,7 +29,7 @@ import { TRUST_VARIABLES } from '../settings/sandbox-paths.ts';
 import type { Settings } from '../settings/settings.ts';
 import { volumeAddress } from '../settings/volumes.ts';
 import type { Addresses } from '../startup/ipc.ts';
-import { frontPlan, isSandboxed } from './api-process-sandbox.ts';
+import { apiProcessPlan, isSandboxed } from './api-process-sandbox.ts';
 import { requireOwnFolder } from './claim-folder.ts';
 import { removeAbandonedScratch } from './drill-scratch.ts';
 import { claimHsmHome } from './hsm-home.ts';
@@ -39,7 +39,7 @@ import { checkEveryStart, checkFirstStart, requireTlsFiles, requireWholeFolder }
 import type { RunningServer } from './running-server.ts';
 import { waitUntilOpen } from './sealed.ts';
 
-const frontEnvironment = {
+const apiProcessEnvironment = {
   ...childEnvironment(),
   // Each disk write blocks one thread. With the default of four, writes of different objects would queue.
   UV_THREADPOOL_SIZE: '16',
@@ -60,9 +60,9 @@ const bucketCredentials = (bucket: BucketSettings | undefined): NodeJS.ProcessEn
  * Returns the program, environment and sandbox with which the supervisor starts the API process. That process
  * reports the path `settingsFile`, but does not read it.
  */
-export const frontProgram = (
+export const apiProcessProgram = (
   settings: Settings,
-  plan: (current: Settings) => LaunchPlan = frontPlan,
+  plan: (current: Settings) => LaunchPlan = apiProcessPlan,
   settingsFile = 'lockholm.yaml',
 ) => ({
   main: programFile('server/api-process/main'),
@@ -71,7 +71,7 @@ export const frontProgram = (
   sandbox: (current: JsonObject) =>
     isSandboxed(settings) ? plan(current as unknown as Settings) : undefined,
   env: {
-    ...frontEnvironment,
+    ...apiProcessEnvironment,
     ...bucketCredentials(backupBucket(settings)),
     LOCKHOLM_CONFIG: resolve(settingsFile),
   },
@@ -119,14 +119,14 @@ export async function serve(
     return assertDefined(first, 'node');
   });
   const plan = (current: Settings) =>
-    frontPlan(current, settingsFile(), [
+    apiProcessPlan(current, settingsFile(), [
       ...initFiles.map((path) => ({ setting: 'init', path, access: 'file' }) as const),
       { setting: 'data', path: prepareSocketFolder(current.data), access: 'write' },
     ]);
   let refusal: string | undefined;
   const supervisor = superviseNodes(
     nodes.map(({ place, ready }) => ({
-      front: frontProgram({ ...settings, ...place }, plan, settingsFile()),
+      apiProcess: apiProcessProgram({ ...settings, ...place }, plan, settingsFile()),
       data: place.data,
       ...(hsmHome.path !== data && { hsmHome: hsmHome.path }),
       keys,

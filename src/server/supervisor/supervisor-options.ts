@@ -16,7 +16,7 @@ import type { Addresses } from '../startup/ipc.ts';
 import type { KeyBackend } from './key-backend.ts';
 
 export interface SupervisorOptions {
-  readonly front: {
+  readonly apiProcess: {
     readonly main: string;
     readonly argv: readonly string[];
     /**
@@ -60,7 +60,7 @@ export interface SupervisorOptions {
   /** Reads the settings again after a SIGHUP or a request of the API process. */
   readonly reload?: () => Reloaded;
   /** Called instead of `reload` when the API process requests one. */
-  readonly onReloadWanted?: () => void;
+  readonly onReloadRequested?: () => void;
   /** Called when clients can connect, after each start of the API process. */
   readonly onReady?: (addresses: Addresses) => void;
   /** Called with the progress and the result of a drill. */

@@ -22,7 +22,7 @@ import { FATAL_EXIT, type Lane, lanes } from '../../keys/engine/protocol/ipc.ts'
 import { HostProcess } from '../../keys/hsm-host/host-process.ts';
 import type { SealRequest } from '../../keys/seal/state.ts';
 import { VolumeProcess } from '../../keys/volume-host/host-process.ts';
-import { type Addresses, isFromFront, type ToFront } from '../startup/ipc.ts';
+import { type Addresses, isFromApiProcess, type ToApiProcess } from '../startup/ipc.ts';
 import { volumeHostPlan } from './api-process-sandbox.ts';
 import type { RunningEngines } from './key-backend.ts';
 import type { Supervisor, SupervisorOptions } from './supervisor-options.ts';
@@ -36,7 +36,7 @@ const CLOSE_MS = 7_000;
 const GRACE_MS = 1_000;
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
-export const FRONT_FLAGS = [
+export const API_PROCESS_FLAGS = [
   // Under load, V8's own limit can stay so close to the API process's 40 MiB that it marks the whole heap
   // every two seconds.
   '--initial-old-space-size=128',
@@ -63,7 +63,7 @@ class Running implements Supervisor {
   readonly stopped: Promise<number>;
   readonly #options: SupervisorOptions;
   readonly #log: Log;
-  readonly #front: Child;
+  readonly #apiProcess: Child;
   readonly #liveness: Liveness;
   #engines: RunningEngines;
   readonly #hsms: HostProcess;
@@ -90,7 +90,7 @@ class Running implements Supervisor {
    * `disturbed`: keys were unavailable during its start, so a failed start does not imply a problem with the
    * data.
    */
-  #frontState: 'starting' | 'disturbed' | 'ready' = 'starting';
+  #apiProcessState: 'starting' | 'disturbed' | 'ready' = 'starting';
   #wasReady = false;
   /** Why the backup is incomplete, until the API process reports that it is not. */
   #backupProblem = 'the stop was cut short';
@@ -99,7 +99,7 @@ class Running implements Supervisor {
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
-    this.#settings = options.front.settings;
+    this.#settings = options.apiProcess.settings;
     this.#log = options.log ?? createLog('supervisor');
     const { promise, resolve } = Promise.withResolvers<number>();
     this.stopped = promise;
@@ -111,7 +111,7 @@ class Running implements Supervisor {
       home: options.hsmHome,
       devices: options.devices,
       hostSecret: (family) => options.keys.hostSecret(family),
-      onPair: (socket) => this.#sendToFront({ type: 'hsm-host' }, socket),
+      onPair: (socket) => this.#sendToApiProcess({ type: 'hsm-host' }, socket),
       onFatal: (message) => this.#fail(message),
       log: this.#log,
       backoff,
@@ -120,41 +120,41 @@ class Running implements Supervisor {
       data: options.data,
       listen: options.volumeListen ?? { host: '127.0.0.1', port: 0 },
       sandbox: () => this.#sandbox && volumeHostPlan(this.#sandbox),
-      onPair: (socket) => this.#sendToFront({ type: 'volume-host' }, socket),
+      onPair: (socket) => this.#sendToApiProcess({ type: 'volume-host' }, socket),
       log: this.#log,
       backoff,
     });
     const plan = {
       name: 'front',
-      spawn: () => this.#spawnFront(),
+      spawn: () => this.#spawnApiProcess(),
       failed: (error: Error) => this.#fail(error.message),
       message: (message: unknown) => {
-        if (!isFromFront(message)) return;
+        if (!isFromApiProcess(message)) return;
         if (message.type === 'pong') this.#liveness.answered();
-        else if (message.type === 'ready') this.#frontReady(message);
+        else if (message.type === 'ready') this.#apiProcessReady(message);
         else if (message.type === 'drill') options.onDrill?.(message.counts, message.isComplete);
-        else if (message.type === 'refused') this.#frontRefused(message.message);
+        else if (message.type === 'refused') this.#apiProcessRefused(message.message);
         else if (message.type === 'stopped') this.#backupProblem = message.problem;
         else if (message.type === 'hsm-host-wanted') this.#hsms.requestPair();
         else if (message.type === 'volume-host-wanted') this.#volumes.requestPair();
-        else if (message.type === 'reload') (options.onReloadWanted ?? (() => this.reload()))();
+        else if (message.type === 'reload') (options.onReloadRequested ?? (() => this.reload()))();
         else if (message.type === 'seal') void this.#callSeal(message.id, message.request);
         else this.#engines.requestPair(message.lane);
       },
-      ended: (code: number | null) => this.#frontEnded(code),
+      ended: (code: number | null) => this.#apiProcessEnded(code),
       wasReady: () => this.#wasReady,
     };
-    this.#front = new Child(plan, backoff, this.#log);
+    this.#apiProcess = new Child(plan, backoff, this.#log);
     this.#liveness = killHung(
       plan.name,
-      this.#front,
-      { log: this.#log, ask: () => this.#sendToFront({ type: 'ping' }) },
+      this.#apiProcess,
+      { log: this.#log, ask: () => this.#sendToApiProcess({ type: 'ping' }) },
       options.liveness,
     );
     for (const signal of signals) process.on(signal, this.#onSignal);
     process.on('SIGHUP', this.#onHangup);
     this.#unwatchKeys = options.keys.watch(() => this.#keysChanged());
-    this.#front.start();
+    this.#apiProcess.start();
   }
 
   get isStopping(): boolean {
@@ -164,25 +164,25 @@ class Running implements Supervisor {
   stop(): void {
     if (this.isStopping) {
       this.#graceMs = 0;
-      this.#front.kill();
+      this.#apiProcess.kill();
       this.#hsms.stopNow();
       this.#engines.stopNow();
       return;
     }
-    void this.#shutDown(() => this.#stopFront());
+    void this.#shutDown(() => this.#stopApiProcess());
   }
 
   pid(child: Lane | 'front' | 'hsm-host'): number | undefined {
     if (child === 'hsm-host') return this.#hsms.pid;
-    return child === 'front' ? this.#front.pid : this.#engines.pid(child);
+    return child === 'front' ? this.#apiProcess.pid : this.#engines.pid(child);
   }
 
   #startEngines(): RunningEngines {
     const { keys, backoff = defaultBackoff, liveness } = this.#options;
     this.#keysId = keys.keysId;
     return keys.startEngines({
-      onPair: (lane, socket, restarts) => this.#sendToFront({ type: 'engine', lane, restarts }, socket),
-      onSilent: (lane, silent) => this.#sendToFront({ type: 'silent', lane, silent }),
+      onPair: (lane, socket, restarts) => this.#sendToApiProcess({ type: 'engine', lane, restarts }, socket),
+      onSilent: (lane, silent) => this.#sendToApiProcess({ type: 'silent', lane, silent }),
       onFatal: (message) => this.#fail(message),
       log: this.#log,
       backoff,
@@ -195,20 +195,20 @@ class Running implements Supervisor {
     if (isSealShared && (request.call === 'prepare' || request.call === 'finish-rotation')) {
       const problem =
         'To change the seal, restart the server with --nodes 1, and repeat this command. Use several nodes again once you have installed the changed seal.';
-      return this.#sendToFront({ type: 'seal', id, answer: { problem } });
+      return this.#sendToApiProcess({ type: 'seal', id, answer: { problem } });
     }
-    const caller = this.#front.pid;
+    const caller = this.#apiProcess.pid;
     const answer = await keys.call(request).then(
       (state) => ({ state }),
       (error: unknown) => ({ problem: messageOf(error) }),
     );
-    if (this.#front.pid === caller) this.#sendToFront({ type: 'seal', id, answer });
+    if (this.#apiProcess.pid === caller) this.#sendToApiProcess({ type: 'seal', id, answer });
     this.#followRotation();
   }
 
   #keysChanged(): void {
     const { obstacle } = this.#options.keys;
-    if (obstacle !== undefined && this.#frontState === 'starting') this.#frontState = 'disturbed';
+    if (obstacle !== undefined && this.#apiProcessState === 'starting') this.#apiProcessState = 'disturbed';
     if (obstacle?.message !== this.#obstacle && this.#restart === undefined) {
       if (obstacle === undefined) this.#log('keys-available', {});
       else this.#log('keys-unavailable', { message: obstacle.message });
@@ -219,7 +219,7 @@ class Running implements Supervisor {
   }
 
   #reportObstacle(): void {
-    this.#sendToFront({ type: 'obstacle', summary: this.#options.keys.obstacle?.summary });
+    this.#sendToApiProcess({ type: 'obstacle', summary: this.#options.keys.obstacle?.summary });
   }
 
   /**
@@ -238,65 +238,65 @@ class Running implements Supervisor {
   #restartWithKeys(): void {
     const { drainMs = DRAIN_MS, waitForKeys } = this.#options;
     const restart = async (): Promise<void> => {
-      this.#front.cancelRestart();
+      this.#apiProcess.cancelRestart();
       await this.#drain(drainMs, false);
       await this.#engines.stop();
       await waitForKeys?.(this.#stop.signal);
       if (this.isStopping) return;
       this.#restart = undefined;
       this.#engines = this.#startEngines();
-      this.#front.start();
+      this.#apiProcess.start();
     };
     this.#restart ??= restart().catch((error: unknown) => this.#fail(messageOf(error)));
   }
 
-  #spawnFront(): ChildProcess {
-    const { main, argv, env, sandbox, launcher } = this.#options.front;
+  #spawnApiProcess(): ChildProcess {
+    const { main, argv, env, sandbox, launcher } = this.#options.apiProcess;
     this.#sandbox = sandbox?.(this.#settings);
-    const program = { flags: FRONT_FLAGS, argv: [main, ...argv], env, stdout: 'inherit' } as const;
-    const front = spawnConfined(this.#sandbox, program, launcher);
-    const first: ToFront = { type: 'settings', settings: this.#settings, wasReady: this.#wasReady };
+    const program = { flags: API_PROCESS_FLAGS, argv: [main, ...argv], env, stdout: 'inherit' } as const;
+    const apiProcess = spawnConfined(this.#sandbox, program, launcher);
+    const first: ToApiProcess = { type: 'settings', settings: this.#settings, wasReady: this.#wasReady };
     // Sending to an API process that just ended fails here, before its `exit` event.
-    front.send(first, undefined, {}, () => undefined);
+    apiProcess.send(first, undefined, {}, () => undefined);
     this.#liveness.watch();
-    this.#frontState = 'starting';
+    this.#apiProcessState = 'starting';
     // An engine that is not ready yet is paired when it is.
     for (const lane of lanes) this.#engines.requestPair(lane);
-    return front;
+    return apiProcess;
   }
 
   reload(): void {
     const reloaded = this.#options.reload?.() ?? { problem: 'this server cannot read its settings again' };
     if ('settings' in reloaded) this.#settings = reloaded.settings;
-    this.#sendToFront({ type: 'reloaded', reloaded });
+    this.#sendToApiProcess({ type: 'reloaded', reloaded });
   }
 
-  #sendToFront(message: ToFront, socket?: Socket): void {
-    this.#front.send(message, socket);
+  #sendToApiProcess(message: ToApiProcess, socket?: Socket): void {
+    this.#apiProcess.send(message, socket);
   }
 
-  #frontReady(addresses: Addresses): void {
+  #apiProcessReady(addresses: Addresses): void {
     this.#wasReady = true;
-    this.#frontState = 'ready';
+    this.#apiProcessState = 'ready';
     this.#reportObstacle();
     this.#options.onReady?.(addresses);
   }
 
-  #frontRefused(message: string): void {
-    if (this.#restart === undefined && !this.#isFrontDisturbed) this.#options.onRefused?.(message);
+  #apiProcessRefused(message: string): void {
+    if (this.#restart === undefined && !this.#isApiProcessDisturbed) this.#options.onRefused?.(message);
   }
 
-  get #isFrontDisturbed(): boolean {
+  get #isApiProcessDisturbed(): boolean {
     const { keys, waitForKeys } = this.#options;
-    if (waitForKeys === undefined || this.#frontState === 'ready') return false;
-    return this.#frontState === 'disturbed' || keys.obstacle !== undefined;
+    if (waitForKeys === undefined || this.#apiProcessState === 'ready') return false;
+    return this.#apiProcessState === 'disturbed' || keys.obstacle !== undefined;
   }
 
-  #frontEnded(code: number | null): boolean {
+  #apiProcessEnded(code: number | null): boolean {
     this.#liveness.stop();
     if (this.isStopping || this.#restart !== undefined) return false;
-    if (code !== FATAL_EXIT && this.#frontState === 'ready') this.#frontState = 'starting';
-    if (this.#isFrontDisturbed) this.#restartWithKeys();
+    if (code !== FATAL_EXIT && this.#apiProcessState === 'ready') this.#apiProcessState = 'starting';
+    if (this.#isApiProcessDisturbed) this.#restartWithKeys();
     else if (code === FATAL_EXIT) this.#fail('the API process refused to start');
     else return true;
     return false;
@@ -313,7 +313,7 @@ class Running implements Supervisor {
    * Stops the API process, and returns the exit code. A server that was never ready has acknowledged nothing,
    * so its backup cannot be incomplete.
    */
-  async #stopFront(): Promise<number> {
+  async #stopApiProcess(): Promise<number> {
     const { drainMs = DRAIN_MS, backupMs, onFatal, keys } = this.#options;
     if (backupMs === undefined) await this.#drain(drainMs, true);
     else await this.#drain(drainMs + backupMs + CLOSE_MS, true);
@@ -329,7 +329,7 @@ class Running implements Supervisor {
   async #shutDown(first: () => Promise<number>): Promise<void> {
     this.#stop.abort();
     const code = await first();
-    await this.#front.stop(this.#graceMs ?? GRACE_MS);
+    await this.#apiProcess.stop(this.#graceMs ?? GRACE_MS);
     await this.#volumes.stop();
     await this.#hsms.stop(this.#graceMs);
     await this.#engines.stop(this.#graceMs);
@@ -341,12 +341,12 @@ class Running implements Supervisor {
 
   /** Waits until the API process has answered all accepted requests, and kills it after `drainMs`. */
   async #drain(drainMs: number, isStop: boolean): Promise<void> {
-    this.#sendToFront({ type: 'drain', isStop });
+    this.#sendToApiProcess({ type: 'drain', isStop });
     const tooLong = setTimeout(() => {
       this.#log('drain-timeout', { drainMs });
-      this.#front.kill();
+      this.#apiProcess.kill();
     }, drainMs);
-    await this.#front.gone();
+    await this.#apiProcess.gone();
     clearTimeout(tooLong);
   }
 }

@@ -31,7 +31,7 @@ import { parseSignedFile, type SignedFile, signedText } from './signed-file.ts';
 import { verifyFinding, verifyRequest } from './signers.ts';
 
 /** This limit bounds the memory that a hostile log can take. */
-const KEPT = 100_000;
+const MAX_TRACKED = 100_000;
 
 /** The reasons for an incomplete check. Each completes a sentence that begins with "The check could not". */
 const UNCHECKED = {
@@ -335,8 +335,8 @@ export class ApprovalCheck {
   }
 
   #canKeep({ size }: { readonly size: number }, name: string): boolean {
-    if (size >= KEPT) this.#leaveUnchecked('reuse', name);
-    return size < KEPT;
+    if (size >= MAX_TRACKED) this.#leaveUnchecked('reuse', name);
+    return size < MAX_TRACKED;
   }
 
   #leaveUnchecked(reason: keyof typeof UNCHECKED, name: string): void {

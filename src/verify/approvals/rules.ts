@@ -56,7 +56,7 @@ export interface Rules {
 }
 
 /** Describes a quorum, as in "2 custodians and 1 counsel". */
-export const quorumInWords = (quorum: Quorum): string =>
+export const quorumText = (quorum: Quorum): string =>
   approvingRoles
     .filter((role) => quorum[role] !== undefined)
     .map((role) => `${quorum[role]} ${role}${role === 'custodian' && quorum[role] !== 1 ? 's' : ''}`)

@@ -8,7 +8,7 @@ import { findSshSigner, sshFingerprint } from '../../base/crypto/ssh-signature.t
 import { canonicalJson } from '../../base/text/canonical-json.ts';
 import { type ApprovedAction, dateProblem, type Signed, type Statement } from './actions.ts';
 import { isSamePerson, mayApprove, meetsQuorum, quorumFor, refused } from './quorum.ts';
-import { type Person, quorumInWords, type Rules } from './rules.ts';
+import { type Person, quorumText, type Rules } from './rules.ts';
 import { type SignedFile, signedText } from './signed-file.ts';
 
 /** What a request is checked against. */
@@ -120,7 +120,7 @@ function requireQuorum({ action, requester }: Statement, approvers: readonly Per
   if (outsider !== undefined) throw refused(`${outsider.name} has no role that may approve this. ${REMOVE}`);
   if (!meetsQuorum(approvers, quorum))
     throw refused(
-      `Too few approvals: this needs ${quorumInWords(quorum)}, and has ${namesOf(approvers)}. ` +
+      `Too few approvals: this needs ${quorumText(quorum)}, and has ${namesOf(approvers)}. ` +
         `The requester's own signature (${requester}) does not count.`,
     );
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { AwsKey } from '../../../src/custody/aws/collect/keys.ts';
-import { cheapWayFinder } from '../../../src/custody/aws/evaluate/hsm-export.ts';
+import { hsmExportFinder } from '../../../src/custody/aws/evaluate/hsm-export.ts';
 
 test('an event that names no cluster does not hide a call from the same second', () => {
   const arn = 'arn:aws:kms:us-east-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab';
@@ -19,7 +19,7 @@ test('an event that names no cluster does not hide a call from the same second',
     by: 'ana',
   }));
   assert.match(
-    cheapWayFinder([], events)({ arn } as AwsKey)?.summary ?? '',
+    hsmExportFinder([], events)({ arn } as AwsKey)?.summary ?? '',
     /HSM existed in cluster-example$/,
   );
 });

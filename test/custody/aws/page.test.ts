@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { remedies } from '../../../src/custody/aws/evaluate/remediations.ts';
-import { compareWays } from '../../../src/custody/aws/render/encryption-options.ts';
+import { compareOptions } from '../../../src/custody/aws/render/encryption-options.ts';
 import { awsPage } from '../../../src/custody/aws/render/page.ts';
 import { reportWith } from './support.ts';
 
 const demo = await reportWith({});
 
 test('the demo uses each of the six ways, and no resource is counted twice', () => {
-  const counts = compareWays(demo).map(({ resources }) => resources);
+  const counts = compareOptions(demo).map(({ resources }) => resources);
   assert.deepEqual(counts, [12, 7, 1, 2, 1, 2]);
   assert.match(awsPage(demo), /Not encrypted: 3 resources\. Not known: 1 resource\./);
 });
@@ -18,13 +18,13 @@ test('an account without data still sees all six ways with their prices', () => 
   const empty = { ...demo, resources: [], keys: [], findings: [] };
   assert.equal(awsPage(empty).match(/Not found in use/g)?.length, 6);
   assert.deepEqual(
-    compareWays(empty).map(({ price }) => price.split(' ')[0]),
+    compareOptions(empty).map(({ price }) => price.split(' ')[0]),
     ['Free', '$1', '$1', '$1', '$2,336', '$1'],
   );
 });
 
 test('a key store that the partition lacks is compared, but has no price', () => {
-  const ways = compareWays({ ...demo, remedies: remedies(['aws-cn']) });
+  const ways = compareOptions({ ...demo, remedies: remedies(['aws-cn']) });
   assert.equal(ways.filter(({ price }) => price.startsWith('Not offered')).length, 2);
 });
 

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { awsSummary } from '../../../src/cli/commands/custody/aws/summary.ts';
 import { Recording } from '../../../src/custody/aws/collect/recording.ts';
 import { answerAsDemo, demoRecording } from '../../../src/custody/aws/demo.ts';
-import { judgeArrangement } from '../../../src/custody/aws/evaluate/encryption-setups.ts';
+import { evaluateEncryptionSetup } from '../../../src/custody/aws/evaluate/encryption-setups.ts';
 import { type AwsReport, runAwsCheck } from '../../../src/custody/aws/evaluate/report.ts';
 import { awsCsv } from '../../../src/custody/aws/render/csv.ts';
 import { awsPage } from '../../../src/custody/aws/render/page.ts';
@@ -55,14 +55,14 @@ test('each protection gets its documented levels, with and without trust in the 
     ['unknown', 'not-known', 'not-known', 'not-known'],
   ] as const;
   for (const [each, ...levels] of expected) {
-    const { possible, ifStatementsHold } = judgeArrangement(each);
+    const { possible, ifStatementsHold } = evaluateEncryptionSetup(each);
     assert.deepEqual(
-      [possible, ifStatementsHold, judgeArrangement(each, 'stated').ifStatementsHold],
+      [possible, ifStatementsHold, evaluateEncryptionSetup(each, 'stated').ifStatementsHold],
       levels,
       each,
     );
   }
-  assert.equal(judgeArrangement('kms', 'on Nitro').ifStatementsHold, 'not-known');
+  assert.equal(evaluateEncryptionSetup('kms', 'on Nitro').ifStatementsHold, 'not-known');
 });
 
 test('a disconnected key store is no better than a connected one', async () => {

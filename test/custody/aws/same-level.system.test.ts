@@ -29,7 +29,7 @@ interface Disk {
 }
 
 /** A bucket and two unrelated families of disks, all under one key. */
-interface Arrangement {
+interface EncryptionSetup {
   readonly origin: Origin;
   readonly bucket: string;
   readonly families: readonly (readonly Disk[])[];
@@ -71,7 +71,11 @@ async function createKey(origin: Origin): Promise<{ arn: string; given: Given }>
   return { arn: await hsmKey(kms), given: { hsm } };
 }
 
-async function levelsOnServer({ origin, bucket, families }: Arrangement): Promise<Record<string, string>> {
+async function levelsOnServer({
+  origin,
+  bucket,
+  families,
+}: EncryptionSetup): Promise<Record<string, string>> {
   const { arn, given } = await createKey(origin);
   const { CurrentKeyMaterialId: materialId = '' } = (await kms.call('DescribeKey', { KeyId: arn }))
     .KeyMetadata;
@@ -100,7 +104,7 @@ async function levelsOnServer({ origin, bucket, families }: Arrangement): Promis
   return levels;
 }
 
-async function levelsOnAws({ origin, bucket, families }: Arrangement): Promise<Record<string, string>> {
+async function levelsOnAws({ origin, bucket, families }: EncryptionSetup): Promise<Record<string, string>> {
   const disks = families.flat();
   const underKey = { Encrypted: true, KmsKeyId: keyArn('k') };
   const byDefault = { SSEAlgorithm: 'aws:kms', KMSMasterKeyID: keyArn('k') };

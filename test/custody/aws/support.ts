@@ -11,7 +11,7 @@ import {
   buildAwsReport,
   runAwsCheck,
 } from '../../../src/custody/aws/evaluate/report.ts';
-import { outsidersText } from '../../../src/custody/aws/render/text.ts';
+import { externalPrincipalsText } from '../../../src/custody/aws/render/text.ts';
 
 export const OWN = '111122223333';
 export const OTHER = '444455556666';
@@ -64,7 +64,7 @@ export function assertNoBetter(before: AwsReport, after: AwsReport, what: string
     assert.ok([was.possible, 'not-known'].includes(now.possible), `${what}: ${now.arn}`);
     assert.ok([was.ifStatementsHold, 'not-known'].includes(now.ifStatementsHold), `${what}: ${now.arn}`);
     assert.ok(
-      [outsidersText(was.access), 'not known'].includes(outsidersText(now.access)),
+      [externalPrincipalsText(was.access), 'not known'].includes(externalPrincipalsText(now.access)),
       `${what}: ${now.arn}`,
     );
   }

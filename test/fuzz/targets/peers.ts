@@ -31,7 +31,7 @@ import { messages } from '../../../src/keys/hsm/protocol/messages.ts';
 import { peerMessages } from '../../../src/keys/hsm/protocol/peer-messages.ts';
 import { decodeReceipt } from '../../../src/keys/hsm/protocol/receipts.ts';
 import { parseCode } from '../../../src/keys/hsm/unlock/code.ts';
-import { toFront, toHost } from '../../../src/keys/hsm-host/messages.ts';
+import { toApiProcess, toHost } from '../../../src/keys/hsm-host/messages.ts';
 import type { QuorumSlot } from '../../../src/keys/seal/file/document.ts';
 import { ShareCollector } from '../../../src/keys/seal/file/quorum.ts';
 import { toVolumeHost } from '../../../src/keys/volume-host/messages.ts';
@@ -163,7 +163,7 @@ export const peerTargets: Targets = {
   'messages from a host to its HSM': ofMessages(toHsm),
   'messages from an HSM to its host': ofMessages(fromHsm),
   'messages to an HSM host': ofMessages(toHost),
-  'messages from an HSM host': ofMessages(toFront),
+  'messages from an HSM host': ofMessages(toApiProcess),
   'messages to a broker': ofMessages(toBroker),
   'messages to a volume host': ofMessages(toVolumeHost),
   'messages to a key host': ofMessages(keyHostMessages),

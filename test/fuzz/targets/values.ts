@@ -13,7 +13,7 @@ import {
   parseRegion,
   parseServicePrincipal,
 } from '../../../src/base/ids.ts';
-import { parseLaw } from '../../../src/custody/jurisdictions.ts';
+import { parseJurisdiction } from '../../../src/custody/jurisdictions.ts';
 import { parseLevel } from '../../../src/custody/levels.ts';
 import { NAME_SIZE, parseHeader } from '../../../src/keys/engine/protocol/ciphertext.ts';
 import { parsePolicy } from '../../../src/policy/document.ts';
@@ -56,7 +56,7 @@ const nameParsers = [
   parseMaterialId,
   parseRegion,
   parseServicePrincipal,
-  parseLaw,
+  parseJurisdiction,
   parseLevel,
   parsePerson,
 ];

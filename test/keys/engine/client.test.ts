@@ -9,7 +9,7 @@ import {
   helloHandler,
   type Routes,
   routesOf,
-  serveFront,
+  serveApiProcess,
 } from '../../../src/keys/engine/api-process-connection.ts';
 import { Domain } from '../../../src/keys/engine/domain.ts';
 import { fastLane } from '../../../src/keys/engine/lanes/fast.ts';
@@ -40,7 +40,10 @@ function setUp(options: Partial<EngineClientOptions> = {}, automatic = true) {
   };
   const far: Partial<Record<Lane, Socket>> = {};
   const lost: Lane[] = [];
-  const connect = async (lane: Lane, serve = (socket: Socket) => serveFront(socket, routes[lane], noLog)) => {
+  const connect = async (
+    lane: Lane,
+    serve = (socket: Socket) => serveApiProcess(socket, routes[lane], noLog),
+  ) => {
     const [near, engineEnd] = await makePair();
     cleanups.push(() => engineEnd.destroy());
     far[lane] = engineEnd;
@@ -197,7 +200,7 @@ test('arbitrary bytes from a front get a reply or close its socket pair, and the
     await connect('fast');
     const hello = Buffer.from('00000005000000000' + '1', 'hex');
     const domain = new Domain(() => undefined);
-    serveFront(far, routesOf({ hello: helloHandler('fast', domain), ...fastLane(domain) }), (event) =>
+    serveApiProcess(far, routesOf({ hello: helloHandler('fast', domain), ...fastLane(domain) }), (event) =>
       logged.push(event),
     );
     const body = random.bytes(random.below(60));

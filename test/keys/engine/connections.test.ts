@@ -9,7 +9,7 @@ import { makePair } from '../../../src/base/processes/socket-pair.ts';
 import { type Reader, struct, text, u8, type Writer } from '../../../src/base/wire/codec.ts';
 import { FrameSocket } from '../../../src/base/wire/frame-socket.ts';
 import { ERROR_CODE } from '../../../src/base/wire/frames.ts';
-import { routesOf, serveFront } from '../../../src/keys/engine/api-process-connection.ts';
+import { routesOf, serveApiProcess } from '../../../src/keys/engine/api-process-connection.ts';
 import { Domain } from '../../../src/keys/engine/domain.ts';
 import type { Handlers } from '../../../src/keys/engine/lanes/lane.ts';
 import { PeerConnection } from '../../../src/keys/engine/peer-connection.ts';
@@ -50,10 +50,10 @@ async function openPair(t: TestContext) {
   };
 }
 
-async function asFront(t: TestContext, handlers: Partial<Handlers> = {}) {
+async function asApiProcess(t: TestContext, handlers: Partial<Handlers> = {}) {
   const pair = await openPair(t);
   const logged: string[] = [];
-  serveFront(pair.socket, routesOf({ hello: () => greeting, ...handlers }), (_, facts) =>
+  serveApiProcess(pair.socket, routesOf({ hello: () => greeting, ...handlers }), (_, facts) =>
     logged.push(JSON.stringify(facts)),
   );
   return { ...pair, logged };
@@ -64,7 +64,7 @@ for (const [reason, code] of [
   ['a message before hello', forgetAll.code],
 ] as const)
   test(`an engine disconnects a front that sends ${reason}`, async (t) => {
-    const { send, next, logged } = await asFront(t);
+    const { send, next, logged } = await asApiProcess(t);
     send(1, code, forgetAll.request);
     assert.equal(await next(), undefined);
     assert.deepEqual(logged, [JSON.stringify({ reason })]);
@@ -76,7 +76,7 @@ for (const [name, handlers, expected] of [
   ['an unexpected error', { random: () => assert.fail('a secret') }, 'internal'],
 ] as const)
   test(`an engine reports ${name} as \`${expected}\`, and keeps serving`, async (t) => {
-    const { send, next, logged } = await asFront(t, handlers);
+    const { send, next, logged } = await asApiProcess(t, handlers);
     send(0, hello.code, hello.request);
     send(1, random.code, random.request, { length: 1 });
     send(0, hello.code, hello.request);

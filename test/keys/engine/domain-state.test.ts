@@ -223,10 +223,10 @@ function loadedDomain(root = rootKey) {
 
 test('a state that was overtaken is refused, also if it had been examined before', () => {
   const { domain, load } = loadedDomain();
-  const overtaken = domain.examine(domain.proposeRotation().blob);
+  const superseded = domain.examine(domain.proposeRotation().blob);
   load(domain.proposeRotation(5));
-  assert.throws(() => domain.examine(overtaken.blob), code('stale-domain'));
-  assert.throws(() => domain.apply(overtaken), code('stale-domain'));
+  assert.throws(() => domain.examine(superseded.blob), code('stale-domain'));
+  assert.throws(() => domain.apply(superseded), code('stale-domain'));
 });
 
 test('a rotation of the seal needs the former root key, and cannot drop the row key of an unfinished one', () => {

@@ -5,7 +5,7 @@ import { makePair } from '../../../src/base/processes/socket-pair.ts';
 import { type Routes, routesOf } from '../../../src/base/wire/link.ts';
 import { HsmLink } from '../../../src/keys/hsm/protocol/link.ts';
 import { HostClient } from '../../../src/keys/hsm-host/client.ts';
-import { toFront, toHost } from '../../../src/keys/hsm-host/messages.ts';
+import { toApiProcess, toHost } from '../../../src/keys/hsm-host/messages.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 
 test('the status of unknown HSMs is ignored', async () => {
@@ -17,7 +17,7 @@ test('the status of unknown HSMs is ignored', async () => {
     { identify, backupTarget },
     { identify: () => ({ machine: 'm' }), backupTarget: () => ({ kind: 0, recipient: '' }) },
   );
-  const host = new HsmLink(far, toFront, { routes, pauseWhenBlocked: false });
+  const host = new HsmLink(far, toApiProcess, { routes, pauseWhenBlocked: false });
   await waitFor('the machine', async () => client.machineId);
   const said = { running: true, problem: '', state: 0, mode: 0, reason: '', csr: '', clusterCertificate: '' };
   const also = { trustAnchor: '', certificate: '', identity: Buffer.alloc(0), changes: 0, saved: 0 };

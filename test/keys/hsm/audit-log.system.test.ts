@@ -154,11 +154,11 @@ test('on a disk that is nearly full, the log grows by no more than its daily all
   const log = new AuditLog(opened('').fd);
   log.signWith(() => Buffer.alloc(64));
   const login = () => log.write('LOGIN', { details: { padding: 'x'.repeat(600_000) } });
-  log.setRationed(true, { size: 0 });
+  log.setRateLimited(true, { size: 0 });
   assert.deepEqual([login(), login()], [1, 2]);
   assert.throws(login, { code: 'full' });
   assert.equal(log.write('STOP'), 3);
-  log.setRationed(false, { size: 0 });
+  log.setRateLimited(false, { size: 0 });
   assert.equal(login(), 4);
 });
 
@@ -166,11 +166,11 @@ test("the growth of the keys' file uses up the same allowance, but its earlier s
   const log = new AuditLog(opened('').fd);
   log.signWith(() => Buffer.alloc(64));
   const keys = { size: 2 ** 30 };
-  log.setRationed(true, keys);
+  log.setRateLimited(true, keys);
   assert.deepEqual([log.write('LOGIN'), log.write('LOGIN')], [1, 2]);
   for (let i = 0; i < 5; i++) {
     keys.size += 250_000;
-    log.setRationed(true, keys);
+    log.setRateLimited(true, keys);
     log.write('GENERATE_KEY');
   }
   assert.throws(() => log.write('GENERATE_KEY'), { code: 'full' });
@@ -179,7 +179,7 @@ test("the growth of the keys' file uses up the same allowance, but its earlier s
 test('wrong passwords, new keys and hourly counts stop no login, use, revocation or backup', () => {
   const log = new AuditLog(opened('').fd);
   log.signWith(() => Buffer.alloc(64));
-  log.setRationed(true, { size: 0 });
+  log.setRateLimited(true, { size: 0 });
   const details = { padding: 'x'.repeat(1_100_000) };
   for (const [opcode, result] of [
     ['LOGIN', 'wrong-credential'],
@@ -200,7 +200,7 @@ test('a large rewrite on a low disk stops further rewrites, but no login, revoca
   const log = new AuditLog(opened('').fd);
   log.signWith(() => Buffer.alloc(64));
   const keys = { size: 0 };
-  log.setRationed(true, keys);
+  log.setRateLimited(true, keys);
   for (const opcode of ['REPLACE_UNLOCK_CODE', 'CONFIRM_UNLOCK_CODE'] as const) {
     log.write(opcode);
     keys.size += 20 * 2 ** 20;

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { encodeValue } from '../../../src/keys/hsm/files/objects.ts';
-import { type Facts, HsmStore } from '../../../src/keys/hsm/files/store.ts';
+import { HsmStore, type StoreMetadata } from '../../../src/keys/hsm/files/store.ts';
 import { type Change, Vault } from '../../../src/keys/hsm/files/vault.ts';
 import { keyOf } from '../../../src/keys/hsm/keys/keys.ts';
 import { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
@@ -28,7 +28,7 @@ class SmallStore extends HsmStore {
 }
 
 const none = Buffer.alloc(0);
-const facts: Omit<Facts, 'wraps'> = {
+const facts: Omit<StoreMetadata, 'wraps'> = {
   clusterId: 'cluster',
   hsmId: 'a',
   mode: 0,

@@ -66,10 +66,13 @@ export function backlogSuite(
         commits,
         rows,
         async startBackup() {
-          const cut = async () => ({ ...(await source.cut()), cut: await store.cut() });
+          const readSnapshot = async () => ({
+            ...(await source.readSnapshot()),
+            readSnapshot: await store.readSnapshot(),
+          });
           const backup = await commits.createBackup({
             ...parts,
-            source: { ...source, ...tables, store, authenticator, cut },
+            source: { ...source, ...tables, store, authenticator, readSnapshot },
             rows,
             log,
             leader: Leadership.sole(),

@@ -92,12 +92,15 @@ async function openServer(t: TestContext, place: string) {
     },
     /** From now on, the backup reads the row `id` with this damage. */
     damageRow(id: string, hit: (row: Row) => Row) {
-      const { cut } = source;
-      t.mock.method(source, 'cut', async () => {
-        const instant = await cut();
+      const { readSnapshot } = source;
+      t.mock.method(source, 'readSnapshot', async () => {
+        const instant = await readSnapshot();
         const next = async (since?: string) =>
-          (await instant.cut.next(since)).map((row) => (row.id === id ? hit(row) : row));
-        return { ...instant, cut: { ...instant.cut, next, close: () => instant.cut.close() } };
+          (await instant.readSnapshot.next(since)).map((row) => (row.id === id ? hit(row) : row));
+        return {
+          ...instant,
+          readSnapshot: { ...instant.readSnapshot, next, close: () => instant.readSnapshot.close() },
+        };
       });
     },
     async flip(name: string, at: number) {
@@ -223,7 +226,7 @@ test('a file that is pruned while the scrub pauses in it is no damage, and does 
     open: () => ({ repository: server.files, [Symbol.dispose]: ignore }),
     authenticator,
     backup: {
-      mend: () => assert.fail(),
+      repair: () => assert.fail(),
       get state() {
         return assert.fail();
       },
@@ -308,9 +311,9 @@ test('a damaged log file is not lost if a restore has packed its entries into ot
   await Promise.all([source.journal.append(event()), source.journal.append(event())]);
   await server.save();
   const [name = ''] = await Array.fromAsync(listCopies(server.files));
-  const { cut } = source;
-  t.mock.method(source, 'cut', async () => {
-    const instant = await cut();
+  const { readSnapshot } = source;
+  t.mock.method(source, 'readSnapshot', async () => {
+    const instant = await readSnapshot();
     async function* frames(from: number, end: number) {
       for (let index = from; index < end; index++) yield* instant.frames(index, index + 1);
     }

@@ -14,7 +14,7 @@ import { backupTable, getBackup } from '../../../src/server/backup/record.ts';
 import { IDENTITY_FILE } from '../../../src/server/backup/repository/identity.ts';
 import type { UnguardedAccess } from '../../../src/server/backup/repository/removals.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
-import { LoneSnapshots } from '../../../src/server/backup/write/on-demand-backups.ts';
+import { OnDemandBackups } from '../../../src/server/backup/write/on-demand-backups.ts';
 import { DatabaseDownError } from '../../../src/server/platform/database/contract.ts';
 import type { EventParts } from '../../../src/server/platform/service/server-event.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';
@@ -34,7 +34,7 @@ function setUp(t: TestContext) {
   const parts = {
     ...server.parts,
     log,
-    beforeCut: (): (() => Promise<void>) => ignore,
+    beforeReadSnapshot: (): (() => Promise<void>) => ignore,
     behind: t.mock.fn(),
     isDiskNearlyFull: () => false,
     isClosed: () => false,
@@ -76,7 +76,9 @@ test('after a failure, calls do not wait for the repository', async (t) => {
 test('a failover of the database is not an outage of the repository, so calls wait for the next point', async (t) => {
   const { backup, source } = setUp(t);
   await backup.start();
-  t.mock.method(source, 'cut', failWith(new DatabaseDownError('unavailable', 'it restarts')), { times: 1 });
+  t.mock.method(source, 'readSnapshot', failWith(new DatabaseDownError('unavailable', 'it restarts')), {
+    times: 1,
+  });
   assert.deepEqual([await backup.save('brief'), backup.isDown], [true, false]);
 });
 
@@ -101,7 +103,7 @@ test('a point that ends just after a failure neither ends the outage nor complet
   const { backup, start, unguarded, parts } = setUp(t);
   const writer = await start();
   t.mock.method(unguarded, 'probe', failWith(outage), { times: 1 });
-  parts.beforeCut = () => () => backup.probe().then(ignore);
+  parts.beforeReadSnapshot = () => () => backup.probe().then(ignore);
   await assert.rejects(writer.drain(t.signal), /the repository has failed/);
   assert.equal(backup.isDown, true);
 });
@@ -118,12 +120,12 @@ test('while the repository hangs, waits end and no more work begins', async (t) 
   await backup.start();
   unguarded.probe = hang;
   const probing = backup.probe();
-  const cut = t.mock.method(source, 'cut');
+  const readSnapshot = t.mock.method(source, 'readSnapshot');
   t.mock.getter(CallProcess.prototype, 'silentMs', () => 6000);
   t.mock.timers.tick(1000);
   await setImmediate();
   assert.deepEqual(
-    [await orWaiting(probing), backup.problem, cut.mock.callCount()],
+    [await orWaiting(probing), backup.problem, readSnapshot.mock.callCount()],
     [false, 'it does not respond', 0],
   );
 });
@@ -175,7 +177,7 @@ async function setUpLoneSnapshots(t: TestContext) {
   await mkdir(source.data);
   const { promise: recorded, resolve: append } = Promise.withResolvers();
   const events = { clock: source.clock, journal: { append }, encodeEvent: () => ({}) };
-  const snapshots = new LoneSnapshots(source, events as unknown as EventParts, log);
+  const snapshots = new OnDemandBackups(source, events as unknown as EventParts, log);
   const begin = (path: string, onDemandBackups: string | null = folder) =>
     snapshots.begin(path, { onDemandBackups, seal: join(folder, 'seal') }, ignore);
   return { source, folder, cutPower, snapshots, begin, recorded };

@@ -10,7 +10,7 @@ import { storePath } from '../../../src/base/files/data-files.ts';
 import { findRows } from '../../../src/server/backup/copies/rows.ts';
 import { ArchiveWriter } from '../../../src/server/backup/repository/archive.ts';
 import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
-import type { Point } from '../../../src/server/backup/repository/recovery-point.ts';
+import type { RecoveryPoint } from '../../../src/server/backup/repository/recovery-point.ts';
 import { guardRemovals } from '../../../src/server/backup/repository/removals.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
@@ -71,7 +71,7 @@ async function openServer(t: TestContext, overrides: Partial<BackupSource> = {})
     async saveUncheckedSnapshot() {
       const { publish } = ArchiveWriter.prototype;
       function publishWithoutVerdict(this: ArchiveWriter, ...[facts, ...rest]: Parameters<typeof publish>) {
-        const { isVerified: _, ...summary } = facts as Point;
+        const { isVerified: _, ...summary } = facts as RecoveryPoint;
         return publish.call(this, summary, ...rest);
       }
       const verifying = t.mock.method(store, 'verify', ignore);

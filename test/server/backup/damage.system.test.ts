@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { ArchiveWriter, openArchive } from '../../../src/server/backup/repository/archive.ts';
 import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
-import type { RecordHead } from '../../../src/server/backup/repository/recovery-point.ts';
+import type { RecordHeader } from '../../../src/server/backup/repository/recovery-point.ts';
 import { copyName, pointName } from '../../../src/server/backup/repository/repository.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { listSnapshots } from '../../../src/server/backup/write/prune.ts';
@@ -38,7 +38,7 @@ async function withPoints(t: TestContext, count: number) {
       await folder.remove(name);
       await writeCopy(folder, name, { path: join(source.data, 'forged') }, () => undefined);
     },
-    async forgeArchive(name: string, head: RecordHead, changes = {}) {
+    async forgeArchive(name: string, head: RecordHeader, changes = {}) {
       const { summary } = await openArchive<object>(folder, name);
       const archive = new ArchiveWriter(folder, name);
       await archive.add(head, Buffer.from('forged'));

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { unnumberedIn } from '../../../src/server/backup/repository/unnumbered.ts';
-import { cutInstant } from '../../../src/server/backup/write/log-copy.ts';
+import { snapshotInstant } from '../../../src/server/backup/write/log-copy.ts';
 import { encodeLogFrame, readLogFrames } from '../../../src/server/platform/audit/journal/backup-frames.ts';
 import { entriesOfRecord } from '../../../src/server/recovery/point-entries.ts';
 import { failWith, ignore } from './in-memory.ts';
@@ -27,6 +27,6 @@ test('if the log cannot be read, a point fails and ends its transaction', async 
   const close = t.mock.fn(ignore);
   const unreadable = new Proxy({}, { get: () => failWith(new Error('bad sector')) });
   const store = { cut: async () => ({ rows: { close }, journal: unreadable }) };
-  await assert.rejects(cutInstant({ store, journal: { catchUp: ignore } } as never), /bad sector/);
+  await assert.rejects(snapshotInstant({ store, journal: { catchUp: ignore } } as never), /bad sector/);
   assert.equal(close.mock.callCount(), 1);
 });

@@ -5,9 +5,9 @@ import { readFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ResumeFacts } from '../../../src/server/backup/operations/resume-account.ts';
-import { openPoint, readRecords } from '../../../src/server/backup/repository/archive.ts';
+import { openRecoveryPoint, readRecords } from '../../../src/server/backup/repository/archive.ts';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
-import { listPoints } from '../../../src/server/backup/repository/repository.ts';
+import { listRecoveryPoints } from '../../../src/server/backup/repository/repository.ts';
 import { unnumberedIn } from '../../../src/server/backup/repository/unnumbered.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
@@ -26,8 +26,8 @@ after(() => site[Symbol.asyncDispose]());
 async function eventsIn(name: string): Promise<string> {
   const repository = folderRepository(path(name));
   const found: EncodedEvent[] = [];
-  for (const point of await listPoints(repository, 0)) {
-    for await (const [head, body] of readRecords(repository, await openPoint(repository, point))) {
+  for (const point of await listRecoveryPoints(repository, 0)) {
+    for await (const [head, body] of readRecords(repository, await openRecoveryPoint(repository, point))) {
       found.push(...unnumberedIn(head, body));
       for await (const { events } of entriesOfRecord(head, body)) found.push(...events);
     }

@@ -2,9 +2,9 @@
  * Preloaded into the supervisor, it makes the leader's loops tick 50 times as fast, so that retention runs
  * about every second.
  */
-import { preloadIntoFront } from '../../support/preload.ts';
+import { preloadIntoApiProcess } from '../../support/preload.ts';
 
-preloadIntoFront(`
+preloadIntoApiProcess(`
   import { syncBuiltinESMExports } from 'node:module';
   import timers from 'node:timers/promises';
   const { setTimeout } = timers;

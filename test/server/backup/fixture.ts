@@ -15,9 +15,9 @@ import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
 import { readRestoredLog } from '../../../src/server/backup/restore/restored-log.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import type { ContinuousParts } from '../../../src/server/backup/write/continuous-parts.ts';
-import { cutInstant } from '../../../src/server/backup/write/log-copy.ts';
+import { snapshotInstant } from '../../../src/server/backup/write/log-copy.ts';
 import { Pruner } from '../../../src/server/backup/write/prune.ts';
-import { PointWriter } from '../../../src/server/backup/write/recovery-point-writer.ts';
+import { RecoveryPointWriter } from '../../../src/server/backup/write/recovery-point-writer.ts';
 import { readHead } from '../../../src/server/backup/write/rollback-check.ts';
 import type { BackupSource } from '../../../src/server/backup/write/source.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
@@ -55,7 +55,7 @@ export async function setUp(t: TestContext) {
     // The integrity check starts a thread for each snapshot. Tests that need it use `store` itself.
     store: { ...store, verify: async () => undefined },
     journal,
-    cut: () => cutInstant({ store: journal.store, journal, authenticator }),
+    cut: () => snapshotInstant({ store: journal.store, journal, authenticator }),
     node: NODE,
     deployment: singleServerBackup,
     lockholm: '0',
@@ -112,7 +112,7 @@ export async function setUp(t: TestContext) {
       });
       const pruner = new Pruner(access, async () => new Set(), data);
       const ignore = async () => undefined;
-      const writer = new PointWriter({
+      const writer = new RecoveryPointWriter({
         ...(await readHead(folder, source)),
         source,
         repository: pruner.repository,
@@ -145,7 +145,7 @@ export const usualParts: Omit<ContinuousParts, 'source' | 'path'> = {
   days: () => 7,
   guard: { check: async () => undefined },
   continues: () => undefined,
-  beforeCut: () => async () => undefined,
+  beforeReadSnapshot: () => async () => undefined,
   behind: () => undefined,
   isDiskNearlyFull: () => false,
   isClosed: () => false,

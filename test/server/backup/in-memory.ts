@@ -12,7 +12,11 @@ import { guardRemovals, type UnguardedAccess } from '../../../src/server/backup/
 import type { SessionParts } from '../../../src/server/backup/write/rollback-check.ts';
 import type { BackupSource, Instant } from '../../../src/server/backup/write/source.ts';
 import type { Row, TableName } from '../../../src/server/platform/database/contract.ts';
-import type { FrontRows, RowsChange, Stored } from '../../../src/server/platform/database/rows-contract.ts';
+import type {
+  ApiProcessRows,
+  RowsChange,
+  Stored,
+} from '../../../src/server/platform/database/rows-contract.ts';
 import { type FileRef, type Table, untypedTable } from '../../../src/server/platform/database/table.ts';
 
 export const ignore = async (): Promise<undefined> => undefined;
@@ -53,7 +57,7 @@ export function memoryRepository() {
 }
 
 /** Its commits never conflict. */
-export function memoryRows(): FrontRows {
+export function memoryRows(): ApiProcessRows {
   const stored = new Map<string, Stored<object>>();
   const get = async ({ name }: Table<object>, id: string) => stored.get(`${name} ${id}`);
   return {
@@ -63,7 +67,7 @@ export function memoryRows(): FrontRows {
       [...stored]
         .flatMap(([key, row]) => (key.startsWith(`${name} ${prefix}`) && row.id > after ? row : []))
         .sort((a, b) => (a.id < b.id ? -1 : 1)),
-    scanPastDamage(this: FrontRows, ...range: Parameters<FrontRows['scan']>) {
+    scanPastDamage(this: ApiProcessRows, ...range: Parameters<ApiProcessRows['scan']>) {
       return this.scan(...range);
     },
     async commit({ put = [], delete: deleted = [] }: RowsChange) {
@@ -72,7 +76,7 @@ export function memoryRows(): FrontRows {
       for (const { table, id } of deleted) stored.delete(`${table} ${id}`);
     },
     watch: () => undefined,
-  } as unknown as FrontRows;
+  } as unknown as ApiProcessRows;
 }
 
 export const rowOf = (table: TableName, value: object, id = 'a'): Row => ({

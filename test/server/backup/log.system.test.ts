@@ -49,9 +49,9 @@ test('a call costs the repository at most 1.2 times its bytes in the log, in poi
   const { save, pruner, writer } = await open();
   await save(true);
   // On a busy server, some calls have no index yet at each point.
-  const { cut } = source;
+  const { readSnapshot } = source;
   let unnumbered: readonly EncodedEvent[] = [];
-  t.mock.method(source, 'cut', async () => ({ ...(await cut()), unnumbered }));
+  t.mock.method(source, 'readSnapshot', async () => ({ ...(await readSnapshot()), unnumbered }));
   for (const waiting of [50, 50, 50, 0]) {
     await Promise.all([...unnumbered, ...events(500)].map((each) => source.journal.append(each)));
     unnumbered = events(waiting);
@@ -67,8 +67,8 @@ test('a call costs the repository at most 1.2 times its bytes in the log, in poi
 test('a restore has the events that had no index, also if they fill several blocks', async (t) => {
   const { open, source, restore } = await setUp(t);
   const unnumbered = events(Math.ceil((1.5 * BLOCK_MAX) / recordSize(event())));
-  const { cut } = source;
-  t.mock.method(source, 'cut', async () => ({ ...(await cut()), unnumbered }));
+  const { readSnapshot } = source;
+  t.mock.method(source, 'readSnapshot', async () => ({ ...(await readSnapshot()), unnumbered }));
   await (await open()).save(true);
   await restore();
   const restored = await Array.fromAsync(readRestoredLog(join(source.data, 'restored/journal')));
@@ -96,8 +96,8 @@ test('snapshots share their log files, also if the seal no longer authenticates 
 test('an entry that expires after the cut fails the copy', async (t) => {
   const { change, source } = await setUp(t);
   await change();
-  const { cut, frames } = await source.cut();
-  await cut.close();
+  const { readSnapshot, frames } = await source.readSnapshot();
+  await readSnapshot.close();
   t.mock.method(source.journal, 'readBlocks', async function* () {});
   await assert.rejects(Array.fromAsync(frames(0, 1)), /entry 0 of the audit log has expired/);
 });

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { giveUpVolumeHost } from '../../../src/server/backup/operations/give-up-volume-host.ts';
+import { markVolumeHostLost } from '../../../src/server/backup/operations/give-up-volume-host.ts';
 import { fillReplacementHosts } from '../../../src/server/backup/volumes/replacement-host.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
-import { admitHost, findHost } from '../../../src/server/services/ec2/host-record.ts';
+import { enrollVolumeHost, findHost } from '../../../src/server/services/ec2/host-record.ts';
 import { newCall, silentLog, soleTerm, US_EAST } from '../../support/calls.ts';
 import { openJournal } from '../../support/journal.ts';
 import { overwriteRow } from '../../support/rows.ts';
@@ -18,7 +18,7 @@ async function setUp(t: TestContext, isDrill = false) {
   const journal = await openJournal(folder.path, { node: 'test', clock: Date, isLazy: true });
   t.after(() => journal.close().then(folder.remove));
   const volumeHost = { machine: 'volumes', call: failWith(new Error('lost')) };
-  const operation = giveUpVolumeHost({ rows, volumeHost, suspension: { isDrill: () => isDrill } });
+  const operation = markVolumeHostLost({ rows, volumeHost, suspension: { isDrill: () => isDrill } });
   const events = {
     clock: Date,
     region: US_EAST,
@@ -27,7 +27,7 @@ async function setUp(t: TestContext, isDrill = false) {
   };
   return {
     rows,
-    admit: (id: string) => admitHost(rows, id, 'volumes', Date.now()),
+    admit: (id: string) => enrollVolumeHost(rows, id, 'volumes', Date.now()),
     giveUp: async () => operation.run({}, newCall({ commit: (change) => rows.commit(change) }), null),
     fill: (id: string) =>
       new Promise((resolve) => {

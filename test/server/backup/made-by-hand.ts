@@ -6,9 +6,9 @@ import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
 import {
   outlineOf,
-  type Point,
   pointOfOutline,
-  type RecordHead,
+  type RecordHeader,
+  type RecoveryPoint,
 } from '../../../src/server/backup/repository/recovery-point.ts';
 import {
   copyName,
@@ -18,14 +18,14 @@ import {
 } from '../../../src/server/backup/repository/repository.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
 
-export type Records = readonly (readonly [RecordHead, string?])[];
+export type Records = readonly (readonly [RecordHeader, string?])[];
 
 const authenticator = { authenticate: async () => [Buffer.alloc(33)] };
 const EMPTY_JOURNAL = { first: 0, size: 0, lastEvent: '' };
 
 export function byHand(repository: WritableRepository) {
   let previous = '';
-  async function archive(name: string, records: Records = [], point?: Point) {
+  async function archive(name: string, records: Records = [], point?: RecoveryPoint) {
     const writer = new ArchiveWriter(repository, name);
     for (const [head, body = ''] of records) await writer.add(head, Buffer.from(body));
     await repository.remove(name);
@@ -40,7 +40,11 @@ export function byHand(repository: WritableRepository) {
      * Writes or replaces a point, whose time is its number. The first has a snapshot, as has any without
      * changes.
      */
-    async point(number: number, changes: Partial<Point> = {}, records: Records = []): Promise<Point> {
+    async point(
+      number: number,
+      changes: Partial<RecoveryPoint> = {},
+      records: Records = [],
+    ): Promise<RecoveryPoint> {
       const outline = { number, time: number, previous, timeline: '', position: '0', journal: EMPTY_JOURNAL };
       const own = { id: 'a', repository: 'repo', schema: 15, hasChanges: number > 1 };
       const point = { ...pointOfOutline(outline, 1), ...own, ...changes };

@@ -71,7 +71,7 @@ async function serverIn({ restore, backup, stage = 'failed', continuous, parts: 
     suspension: new Suspension(rows),
     handOver: await HandOver.open(rows),
     continuous: { state: {}, peek: async () => undefined, save: async () => true, ...continuous },
-    loneBounds: () => ({}),
+    onDemandBounds: () => ({}),
     goLive: async () => undefined,
     ...others,
   } as unknown as WatchedBackup;

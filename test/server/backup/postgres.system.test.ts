@@ -10,7 +10,7 @@ import { putFile } from '../../../src/server/backup/repository/repository.ts';
 import { importJournal } from '../../../src/server/backup/restore/import-log.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
 import { readRestoredLog } from '../../../src/server/backup/restore/restored-log.ts';
-import { cutInstant } from '../../../src/server/backup/write/log-copy.ts';
+import { snapshotInstant } from '../../../src/server/backup/write/log-copy.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
 import type { BlockJournal } from '../../../src/server/platform/audit/journal/journal.ts';
 import { startPostgres } from '../../support/postgres.ts';
@@ -36,16 +36,16 @@ async function onPostgres(t: TestContext) {
     ...database,
     site,
     data,
-    /** Returns the writer of a new leader. `beforeCut` runs after the numbering. */
-    async lead(journal: BlockJournal, beforeCut?: () => Promise<void>) {
-      const cut = async () => {
-        await beforeCut?.();
-        return database.journalStore().cut();
+    /** Returns the writer of a new leader. `beforeReadSnapshot` runs after the numbering. */
+    async lead(journal: BlockJournal, beforeReadSnapshot?: () => Promise<void>) {
+      const readSnapshot = async () => {
+        await beforeReadSnapshot?.();
+        return database.journalStore().readSnapshot();
       };
       Object.assign(site.source, {
         store,
         journal,
-        cut: () => cutInstant({ store: { cut }, journal, authenticator }),
+        readSnapshot: () => snapshotInstant({ store: { readSnapshot }, journal, authenticator }),
       });
       return site.open();
     },

@@ -154,10 +154,10 @@ for (const refusal of ['no writes', 'writes until a file is removed', 'all write
 
 test('the events in a point are not mistaken for rows when overwritten objects are removed', async (t) => {
   const { parts, access, dump, copies } = await setUp(t);
-  const { cut, tableNamed } = parts.source;
+  const { readSnapshot, tableNamed } = parts.source;
   const unnumbered = [{ id: randomUUID(), envelope: Buffer.from('{}'), body: Buffer.alloc(20) }];
-  t.mock.method(parts.source, 'cut', async (...given: Parameters<typeof cut>) => ({
-    ...(await cut(...given)),
+  t.mock.method(parts.source, 'readSnapshot', async (...given: Parameters<typeof readSnapshot>) => ({
+    ...(await readSnapshot(...given)),
     unnumbered,
   }));
   t.mock.method(parts.source, 'tableNamed', (name: string) =>

@@ -14,8 +14,12 @@ import {
   RolledBackError,
 } from '../../../src/server/backup/errors.ts';
 import { backupTable, leaveOtherRepositories } from '../../../src/server/backup/record.ts';
-import { ArchiveWriter, openPoint, readRecords } from '../../../src/server/backup/repository/archive.ts';
-import type { Point, RecordHead } from '../../../src/server/backup/repository/recovery-point.ts';
+import {
+  ArchiveWriter,
+  openRecoveryPoint,
+  readRecords,
+} from '../../../src/server/backup/repository/archive.ts';
+import type { RecordHeader, RecoveryPoint } from '../../../src/server/backup/repository/recovery-point.ts';
 import {
   copyName,
   endName,
@@ -25,7 +29,7 @@ import {
 } from '../../../src/server/backup/repository/repository.ts';
 import { writeUnnumbered } from '../../../src/server/backup/repository/unnumbered.ts';
 import { listSnapshots, Pruner } from '../../../src/server/backup/write/prune.ts';
-import { hasPoint, readOwnHead } from '../../../src/server/backup/write/rollback-check.ts';
+import { hasPoint, requireCurrentHead } from '../../../src/server/backup/write/rollback-check.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';
 import { deleteRow } from '../../support/rows.ts';
@@ -50,7 +54,7 @@ async function setUp() {
     first,
     maintain: (now: boolean) => maintain((withSnapshot) => writer.write(withSnapshot).then(ignore), now),
     /** Writes a point behind the server's back. */
-    async plant(changes: Partial<Point>, mac = VALID_MAC, ...records: RecordHead[]) {
+    async plant(changes: Partial<RecoveryPoint>, mac = VALID_MAC, ...records: RecordHeader[]) {
       const point = { ...first, number: 2, ...changes };
       files.delete(pointName(point.number));
       const archive = new ArchiveWriter(repository, pointName(point.number));
@@ -61,7 +65,7 @@ async function setUp() {
 }
 
 interface Refusal {
-  readonly point: Partial<Point>;
+  readonly point: Partial<RecoveryPoint>;
   readonly mac?: typeof VALID_MAC;
   readonly repository?: 'former' | 'unknown';
   /** The generation of the server's seal. */
@@ -137,12 +141,12 @@ test('a server continues the point that it was restored from, and its own point 
   const { plant, state, repository, parts } = await setUp();
   const restored = await plant(otherTimeline);
   assert.deepEqual(
-    (await readOwnHead(repository, { ...parts, continues: () => restored.hash })).head,
+    (await requireCurrentHead(repository, { ...parts, continues: () => restored.hash })).head,
     restored,
   );
   const earlier = await plant({}, FORGED_MAC);
   state.sealGeneration = 2;
-  assert.deepEqual((await readOwnHead(repository, parts)).head, earlier);
+  assert.deepEqual((await requireCurrentHead(repository, parts)).head, earlier);
 });
 
 test('a repository whose points were removed does not count as new', async () => {
@@ -188,7 +192,7 @@ test('rows that are in no backup neither cause a point nor appear in one', async
   assert.equal((await writer.write(false)).number, 1);
   commits.push(rowOf('key', {}));
   await writer.write(false);
-  const records = readRecords(repository, await openPoint(repository, pointName(2)));
+  const records = readRecords(repository, await openRecoveryPoint(repository, pointName(2)));
   assert.deepEqual(await Array.fromAsync(records, ([[, table]]) => table), ['key']);
 });
 
@@ -219,9 +223,9 @@ test('no point names the image of a cluster that was not copied', async () => {
 
 test('no snapshot names a log file that was not copied', async (t) => {
   const { source, parts, repository } = memoryServer();
-  const instant = await source.cut();
+  const instant = await source.readSnapshot();
   const extent = { ...instant.extent, size: 1 };
-  t.mock.method(source, 'cut', async () => ({ ...instant, extent, async *frames() {} }));
+  t.mock.method(source, 'readSnapshot', async () => ({ ...instant, extent, async *frames() {} }));
   t.mock.method(repository, 'copy', async () => false);
   const { writer } = await openSession(parts, repository, ignore);
   await assert.rejects(writer.write(true), /audit log cannot be read/);
@@ -268,7 +272,7 @@ test('points from before a rotation of the seal expire on their own day', async 
     const { writer, maintain } = await open();
     await maintain((withSnapshot) => writer.write(withSnapshot).then(ignore), false);
     const [oldest = ''] = await repository.list('points');
-    return (await openPoint(repository, oldest)).summary.time / DAY_MS;
+    return (await openRecoveryPoint(repository, oldest)).summary.time / DAY_MS;
   };
   for (const day of [1, 2, 3]) await oldestAfter(day);
   const mac = Buffer.alloc(33, 2);

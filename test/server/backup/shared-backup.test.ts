@@ -16,7 +16,7 @@ import {
 import { SharedBackup } from '../../../src/server/backup/nodes/shared-backup.ts';
 import { backupTable } from '../../../src/server/backup/record.ts';
 import { bindBackup } from '../../../src/server/backup/start.ts';
-import { storeHold } from '../../../src/server/backup/stored-recovery-mode.ts';
+import { storeRecoveryMode } from '../../../src/server/backup/stored-recovery-mode.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
 import { nodeTable } from '../../../src/server/platform/database/nodes.ts';
@@ -215,7 +215,7 @@ test('an idle leader publishes once, and does not prune for a request that was a
 });
 
 /** Binds the backup of a single server, unless `front` has another deployment. */
-function bind(t: TestContext, data: string, backup: string | null, front: object = {}) {
+function bind(t: TestContext, data: string, backup: string | null, apiProcess: object = {}) {
   const closing = new AsyncDisposableStack();
   t.after(() => closing.disposeAsync());
   return bindBackup({
@@ -231,14 +231,14 @@ function bind(t: TestContext, data: string, backup: string | null, front: object
     tree: {},
     hsmHost: {},
     deployment: singleServerBackup,
-    ...front,
+    ...apiProcess,
   } as never);
 }
 
 test('a server refuses a repository in its data folder, and a held server does not start without a repository', async (t) => {
   const data = await temporaryFolder(t);
   await assert.rejects(bind(t, data, join(data, 'repo')), /is in the data folder/);
-  storeHold(data, 1);
+  storeRecoveryMode(data, 1);
   await assert.rejects((await bind(t, data, null)).start(), /was found behind/);
 });
 

@@ -9,11 +9,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { backupKeyOf } from '../../../src/keys/seal/file/backup-key.ts';
 import { loadSeal, openByFile } from '../../../src/keys/seal/file/file.ts';
-import { openPoint } from '../../../src/server/backup/repository/archive.ts';
+import { openRecoveryPoint } from '../../../src/server/backup/repository/archive.ts';
 import { bucketRepository, initBucketRepository } from '../../../src/server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../src/server/backup/repository/cipher.ts';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
-import type { Point } from '../../../src/server/backup/repository/recovery-point.ts';
+import type { RecoveryPoint } from '../../../src/server/backup/repository/recovery-point.ts';
 import { listNumbered } from '../../../src/server/backup/repository/repository.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
@@ -109,10 +109,10 @@ export async function startSite(
       server = await start(name, repository, options);
     },
     /** Reads the newest point of a repository in a folder, without a call. */
-    async newestPoint(): Promise<Point> {
+    async newestPoint(): Promise<RecoveryPoint> {
       const repository = folderRepository(path('repo'));
       const name = (await listNumbered(repository, 'points')).at(-1) ?? '';
-      return (await openPoint(repository, name)).summary;
+      return (await openRecoveryPoint(repository, name)).summary;
     },
     /** Waits for a complete point that is later than this call, and returns its time. */
     async saved(): Promise<number> {

@@ -14,17 +14,17 @@ test('calls wait as long for a slow leader as for a new one, before new keys are
   let now = performance.now();
   t.mock.method(performance, 'now', () => now);
   const slow = Promise.withResolvers<never>();
-  const cut = t.mock.fn(() => slow.promise);
+  const readSnapshot = t.mock.fn(() => slow.promise);
   const isDiskNearlyFull = t.mock.fn(() => false);
   const backup = new ContinuousBackup({
     ...usualParts,
-    source: { ...source, deployment: nodeBackup, cut },
+    source: { ...source, deployment: nodeBackup, readSnapshot },
     path: file('.'),
     isDiskNearlyFull,
   });
   await backup.start();
   const saving = backup.save();
-  await until(async () => cut.mock.callCount() > 0);
+  await until(async () => readSnapshot.mock.callCount() > 0);
   try {
     now += 19_000;
     // The disk is measured whenever the waits are checked.

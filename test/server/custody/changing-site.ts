@@ -238,8 +238,8 @@ export class Site {
     const found = await findWithHistory(sources, subject);
     const evidence = await collectEvidence(sources, collector, found);
     return parties.map((who) => {
-      const { ladder, actors } = findActors(evidence, found.subject, who);
-      return ladder.placeWorst(actors).standing.level;
+      const { levelRater, actors } = findActors(evidence, found.subject, who);
+      return levelRater.placeWorst(actors).standing.level;
     });
   }
 }

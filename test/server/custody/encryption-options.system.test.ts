@@ -41,7 +41,7 @@ const always = {
   'Stolen server': row('ever now now you ever'),
 };
 const SELF_HOSTED = ['--self-hosted', '000000000000', '--law', 'owner=Germany'];
-const noLaws = { OperatorLaws: [], HostLaws: [], YourLaws: [] };
+const noJurisdictions = { OperatorLaws: [], HostLaws: [], YourLaws: [] };
 
 interface Case {
   readonly name: string;
@@ -57,13 +57,13 @@ const cases: readonly Case[] = [
   {
     name: 'nothing is declared',
     declare: [],
-    setUp: { RunBy: 'provider', Machine: 'undeclared', ...noLaws },
+    setUp: { RunBy: 'provider', Machine: 'undeclared', ...noJurisdictions },
     columns: { 'The provider': PROVIDER, 'A government': row('ever ever now you you') },
   },
   {
     name: 'a US provider has a German tenant',
     declare: ['--provider', 'nobody', '--law', 'operator=US', '--law', 'owner=DE'],
-    setUp: { RunBy: 'provider', Machine: 'own', ...noLaws, OperatorLaws: ['US'], YourLaws: ['DE'] },
+    setUp: { RunBy: 'provider', Machine: 'own', ...noJurisdictions, OperatorLaws: ['US'], YourLaws: ['DE'] },
     columns: { 'The provider': PROVIDER, 'US government': PROVIDER, 'German government': HOME },
   },
   {
@@ -73,7 +73,7 @@ const cases: readonly Case[] = [
       RunBy: 'you',
       Machine: 'rented',
       Host: 'Acme Hosting',
-      ...noLaws,
+      ...noJurisdictions,
       HostLaws: ['US'],
       YourLaws: ['DE'],
     },
@@ -82,7 +82,7 @@ const cases: readonly Case[] = [
   {
     name: 'you run the server on your own hardware in Germany',
     declare: [...SELF_HOSTED, '--provider', 'nobody'],
-    setUp: { RunBy: 'you', Machine: 'own', ...noLaws, YourLaws: ['DE'] },
+    setUp: { RunBy: 'you', Machine: 'own', ...noJurisdictions, YourLaws: ['DE'] },
     columns: { 'German government': HOME, 'Any other government': NEVER },
     others: { 'US government': NEVER },
   },

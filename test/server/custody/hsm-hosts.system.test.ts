@@ -6,7 +6,7 @@ import type { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import { HsmHosts } from '../../../src/keys/hsm-host/hosts.ts';
 import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
 import type { KnownBackup } from '../../../src/server/custody/collect/sources.ts';
-import { giveUpHsms } from '../../../src/server/services/cloudhsm/cluster/mark-lost.ts';
+import { markHsmsLost } from '../../../src/server/services/cloudhsm/cluster/mark-lost.ts';
 import {
   type ClusterRecord,
   clusterTable,
@@ -107,7 +107,7 @@ for (const [other, party] of [
 test('an abandoned HSM still counts as having the keys, and its exports count as unknown', async () => {
   await putCluster('partners', { hsms: [hsmOn('own'), { ...hsmOn('partners'), address: ':1' }] });
   const stored = (await kms.rows.get(clusterTable, `${ACCOUNT}/${REGION}/${ID}`)) ?? assert.fail();
-  const { put: [row] = [] } = giveUpHsms(stored, ({ machine }) => machine === 'partners', 1, {
+  const { put: [row] = [] } = markHsmsLost(stored, ({ machine }) => machine === 'partners', 1, {
     timers: clusterTimers,
   });
   await put('hsm-cluster', ID, row?.value ?? assert.fail());

@@ -17,7 +17,7 @@ import { UNKNOWN_PARTY } from '../../../src/custody/rules/unknown.ts';
 import { verdictsOf } from '../../../src/custody/table.ts';
 import { answerOf } from '../../../src/server/custody/ask/ask.ts';
 import { breachesOf, parseCondition } from '../../../src/server/custody/rate/fail-if.ts';
-import { Ladder } from '../../../src/server/custody/rate/level-rater.ts';
+import { LevelRater } from '../../../src/server/custody/rate/level-rater.ts';
 import { groupOfParty, mainParties } from '../../../src/server/custody/rate/main-parties.ts';
 import { NOW } from '../../custody/arrangement.ts';
 import { positiveFact, randomFacts } from '../../custody/random-facts.ts';
@@ -29,7 +29,9 @@ const adding = ({ at, facts }: Facts, more: readonly object[]): Facts => ({
   facts: [...facts, ...more.map((fact) => ({ ...fact, basis }) as Fact)],
 });
 
-function* ladders(random: Random): Generator<{ readonly ladder: Ladder; readonly inUse: Ladder }> {
+function* ladders(
+  random: Random,
+): Generator<{ readonly levelRater: LevelRater; readonly inUse: LevelRater }> {
   for (let round = 0; round < rounds(60); round++) {
     const laws = [...'abcde'].flatMap((party) =>
       random.below(4) === 0 ? [] : { fact: 'law', party, law: random.pick(['US', 'DE', 'EU']) },
@@ -38,16 +40,16 @@ function* ladders(random: Random): Generator<{ readonly ladder: Ladder; readonly
     const factsInUse = adding(facts, [positiveFact(random), positiveFact(random)]);
     const subject = { key: 'k' };
     yield {
-      ladder: new Ladder({ facts, factsInUse }, subject),
-      inUse: new Ladder({ facts: factsInUse }, subject),
+      levelRater: new LevelRater({ facts, factsInUse }, subject),
+      inUse: new LevelRater({ facts: factsInUse }, subject),
     };
   }
 }
 
-const everybodyIn = ({ judged }: Ladder) => [...mainParties(judged), ...actorsOf(judged)];
+const everybodyIn = ({ judged }: LevelRater) => [...mainParties(judged), ...actorsOf(judged)];
 
 /** Returns the best level that the verdicts of these parties allow, without the code of the ladder. */
-function bestLevel({ judged }: Ladder, parties: readonly string[]): Level {
+function bestLevel({ judged }: LevelRater, parties: readonly string[]): Level {
   const verdicts = verdictsOf(judged);
   const all = questions.flatMap((question) => {
     const { now, fromNextStart = now } = verdicts(
@@ -66,14 +68,14 @@ function bestLevel({ judged }: Ladder, parties: readonly string[]): Level {
 
 test('a level is never better than its verdicts, and a No stays No if you are ordered or the key is reconnected', () => {
   const seen = new Set<string>();
-  for (const { ladder, inUse } of ladders(seeded('custody ladder')))
-    for (const actor of everybodyIn(ladder)) {
-      const { level, through } = ladder.place(actor);
+  for (const { levelRater, inUse } of ladders(seeded('custody ladder')))
+    for (const actor of everybodyIn(levelRater)) {
+      const { level, through } = levelRater.place(actor);
       const isYours = (party: string) =>
-        actor.kind === 'authority' && ladder.judged.parties.owner(party) === 'tenant';
+        actor.kind === 'authority' && levelRater.judged.parties.owner(party) === 'tenant';
       const own = actor.parties.filter((party) => !isYours(party));
-      assert.ok(compareLevels(level, bestLevel(ladder, own)) <= 0, `${actor.id}: ${level}`);
-      if (level === 'no') assert.equal(bestLevel(ladder, actor.parties), 'no', actor.id);
+      assert.ok(compareLevels(level, bestLevel(levelRater, own)) <= 0, `${actor.id}: ${level}`);
+      if (level === 'no') assert.equal(bestLevel(levelRater, actor.parties), 'no', actor.id);
       if (level === 'no' && actor.parties.join() === actor.id)
         assert.equal(bestLevel(inUse, actor.parties), 'no');
       seen.add(level).add(through ?? level);
@@ -82,16 +84,16 @@ test('a level is never better than its verdicts, and a No stays No if you are or
 });
 
 test('the main parties hide nobody who can read, and every answer is well formed', () => {
-  for (const { ladder } of ladders(seeded('custody ladder'))) {
-    const { judged } = ladder;
+  for (const { levelRater } of ladders(seeded('custody ladder'))) {
+    const { judged } = levelRater;
     const main = mainParties(judged).filter(({ kind }) => kind !== 'authority');
     for (const party of judged.everybody) {
       if (party === UNKNOWN_PARTY || groupOfParty(judged, party) === 'yours') continue;
       const group = main.find(({ parties }) => parties.includes(party)) ?? assert.fail(party);
-      if (!isSafe(bestLevel(ladder, [party]))) assert.ok(!isSafe(ladder.place(group).level), party);
+      if (!isSafe(bestLevel(levelRater, [party]))) assert.ok(!isSafe(levelRater.place(group).level), party);
     }
-    for (const actor of everybodyIn(ladder)) {
-      const { answer, because, noticed, next } = answerOf(ladder.place(actor), []);
+    for (const actor of everybodyIn(levelRater)) {
+      const { answer, because, noticed, next } = answerOf(levelRater.place(actor), []);
       const text = answerParagraphs([answer, because, noticed], next, undefined).join(' ');
       assert.doesNotMatch(text, /undefined| {2}| [.,]/);
     }
@@ -151,8 +153,8 @@ test('a government that can order you only because your law is undeclared leads 
   const { at, facts } = usableBy('you', 'inside');
   const next = (...more: readonly object[]) => {
     const rest = { at, facts: facts.filter(({ fact }) => fact !== 'party') };
-    const ladder = new Ladder({ facts: adding(rest, [...yours, ...more]) }, { key: 'k' });
-    const standing = ladder.place(governmentUnder(ladder.judged, 'US'));
+    const levelRater = new LevelRater({ facts: adding(rest, [...yours, ...more]) }, { key: 'k' });
+    const standing = levelRater.place(governmentUnder(levelRater.judged, 'US'));
     assert.equal(standing.through, 'order');
     return answerOf(standing, []).next;
   };

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { KEY_ID_TAG, KEY_SOURCE_TAG, statedHeaders } from '../../../src/base/aws/migration.ts';
+import { KEY_ID_TAG, KEY_SOURCE_TAG, sourceHeaders } from '../../../src/base/aws/migration.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { declare } from '../../../src/cli/commands/custody/declare.ts';
 import { anyCaller, element, succeeded } from '../../support/any-service.ts';
@@ -35,9 +35,9 @@ const underKey = {
 };
 const migrate = async (path: string, source: string) => {
   const stating = {
-    [statedHeaders.source]: source,
-    [statedHeaders.version]: 'v1',
-    [statedHeaders.date]: '2020-01-01T00:00:00Z',
+    [sourceHeaders.source]: source,
+    [sourceHeaders.version]: 'v1',
+    [sourceHeaders.date]: '2020-01-01T00:00:00Z',
   };
   succeeded(await s3('PUT', path, { body: 'x', headers: { ...underKey, ...stating } }));
 };

@@ -17,7 +17,7 @@ import { putFile, startName } from '../../../src/server/backup/repository/reposi
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { backupExists } from '../../../src/server/custody/collect/copies/backups.ts';
 import { changedDeclaration, type Declared } from '../../../src/server/custody/records/declarations.ts';
-import { findPulledCopy } from '../../../src/server/custody/records/off-site-backup.ts';
+import { findOffSiteBackup } from '../../../src/server/custody/records/off-site-backup.ts';
 import { knownBackups } from '../../../src/server/operator/custody/machine.ts';
 import { declaredFacts } from '../../../src/server/settings/facts.ts';
 import { both } from '../../custody/verdicts.ts';
@@ -116,7 +116,7 @@ test('an end that was declared in advance does not count once another declaratio
   });
   const holder = about('reader', { party: 'Acme' });
   const plans = [about('pruned', { until: isoDay(5) }), about('place', { until: isoDay(5) })];
-  assert.deepEqual(findPulledCopy([on(0, holder), on(1, ...plans), on(9, ...plans)]), {
+  assert.deepEqual(findOffSiteBackup([on(0, holder), on(1, ...plans), on(9, ...plans)]), {
     holders: ['Acme'],
     since: 0,
   });

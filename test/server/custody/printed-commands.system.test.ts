@@ -147,14 +147,14 @@ for (let round = 0; round < rounds(6); round++) {
     const { unknown } = await reporterAfter(setUp).about(arn);
     const reported = unknown.flatMap(({ names }) => names);
     for (const { about: topic, declare, names } of unknown) {
-      const isLaw = declare.includes('--law');
+      const isJurisdiction = declare.includes('--law');
       const declareAll = (operator: Operator) =>
-        isLaw
+        isJurisdiction
           ? operator.declare({ law: names.map((name) => `${name}=DE`) }, HOST, known(reported))
           : run(operator, commandsIn(declare)[0] ?? assert.fail(declare), reported);
       const later = await reporterAfter(setUp, declareAll).about(arn);
       const left = later.unknown.find((each) => each.about === topic)?.names ?? [];
-      const ended = isLaw ? names : names.slice(0, 1);
+      const ended = isJurisdiction ? names : names.slice(0, 1);
       assert.deepEqual(
         [left.filter((name) => ended.includes(name)), later.warnings],
         [[], []],

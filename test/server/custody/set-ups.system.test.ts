@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import { parseLaw } from '../../../src/custody/jurisdictions.ts';
+import { parseJurisdiction } from '../../../src/custody/jurisdictions.ts';
 import { isSafe } from '../../../src/custody/levels.ts';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
 import { initBucketRepository } from '../../../src/server/backup/repository/bucket.ts';
@@ -43,7 +43,7 @@ const countries = [
   { spellings: ['CH', 'Switzerland'], reachedBy: ['CH'] },
 ] as const;
 
-function drawLaw() {
+function drawJurisdiction() {
   const { spellings, reachedBy } = pick(countries);
   return {
     declared: pick([...spellings, ...spellings, undefined]),
@@ -67,7 +67,12 @@ const draw = () => ({
   machine: pick(['own', 'rented', 'rented, undeclared'] as const),
   tenantsMachine: pick(['own', 'rented', 'rented, undeclared'] as const),
   isSelfHosted: pick([true, false]),
-  laws: { operator: drawLaw(), Acme: drawLaw(), Vault: drawLaw(), Rack: drawLaw() },
+  laws: {
+    operator: drawJurisdiction(),
+    Acme: drawJurisdiction(),
+    Vault: drawJurisdiction(),
+    Rack: drawJurisdiction(),
+  },
 });
 type SetUp = ReturnType<typeof draw>;
 
@@ -261,9 +266,10 @@ function partiesOf(setUp: SetUp, world: World): ReadonlyMap<string, Loot> {
  * Whether the law of a supplier is not declared. Every government must then get a "Yes", whatever it really
  * has.
  */
-function hasOpenLaw({ laws, machine, tenantsMachine, isSelfHosted, backup, key }: SetUp): boolean {
-  const isOpen = ({ declared }: ReturnType<typeof drawLaw>) => parseLaw(declared ?? '') === undefined;
-  const isOpenMachine = (whose: SetUp['machine'], company: ReturnType<typeof drawLaw>) =>
+function hasOpenJurisdiction({ laws, machine, tenantsMachine, isSelfHosted, backup, key }: SetUp): boolean {
+  const isOpen = ({ declared }: ReturnType<typeof drawJurisdiction>) =>
+    parseJurisdiction(declared ?? '') === undefined;
+  const isOpenMachine = (whose: SetUp['machine'], company: ReturnType<typeof drawJurisdiction>) =>
     whose === 'rented, undeclared' || (whose === 'rented' && isOpen(company));
   return (
     (!isSelfHosted && isOpen(laws.operator)) ||
@@ -300,7 +306,7 @@ for (let round = 0; round < rounds(fixed.length); round++) {
       );
       if (found.length > 0 || loot.hasHsmMachine) counts.reads++;
       else if (isSafe(Level)) counts.foreseen++;
-      else if (!(Who.endsWith('government') && hasOpenLaw(setUp)))
+      else if (!(Who.endsWith('government') && hasOpenJurisdiction(setUp)))
         unforeseen.push(`${round}: ${Who} got ${Level}`);
       for (const way of found) ways.add(way);
     }

@@ -5,14 +5,14 @@
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { type Answers, lawsIn } from '../../../src/cli/setup/declared-answers.ts';
+import { type Answers, jurisdictionsIn } from '../../../src/cli/setup/declared-answers.ts';
 import { governmentUnder } from '../../../src/custody/actors.ts';
 import { compareLevels, type Level } from '../../../src/custody/levels.ts';
 import { collectEvidence } from '../../../src/server/custody/ask/evidence.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
 import type { ClaimedMachine } from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
 import { claimedMachines } from '../../../src/server/custody/collect/machines/tenant-machines.ts';
-import { Ladder } from '../../../src/server/custody/rate/level-rater.ts';
+import { LevelRater } from '../../../src/server/custody/rate/level-rater.ts';
 import { jointActor, jointGroups } from '../../../src/server/custody/rate/main-parties.ts';
 import { findWithHistory } from '../../../src/server/custody/subjects/subjects.ts';
 import { copiesTopic } from '../../../src/server/platform/audit/views/deliveries.ts';
@@ -43,7 +43,7 @@ const made = kms.clock.time;
 kms.clock.time += 60_000;
 
 const TENANTS_HOST = '203.0.113.7';
-const LAWS = ['US', 'DE', 'CH'] as const;
+const JURISDICTIONS = ['US', 'DE', 'CH'] as const;
 
 /** Returns HSMs on the server, or on a machine that the tenant has added. */
 function hsmsOn(
@@ -75,7 +75,7 @@ function hsmsOn(
 
 const rentedFrom = (name: string, laws = '') => ({
   name,
-  laws: lawsIn(laws),
+  laws: jurisdictionsIn(laws),
   host: TENANTS_HOST,
   by: 'Eve',
   time: made,
@@ -84,15 +84,15 @@ const rentedFrom = (name: string, laws = '') => ({
 async function levelsOf(subject: string, given: Given): Promise<Readonly<Record<string, Level>>> {
   const sources = sourcesOf(kms, given);
   const found = await findWithHistory(sources, subject);
-  const ladder = new Ladder(
+  const levelRater = new LevelRater(
     await collectEvidence(sources, await Collector.open(sources), found),
     found.subject,
   );
   const actors = [
-    ...jointGroups.map((group) => jointActor(ladder.judged, group)),
-    ...LAWS.map((law) => governmentUnder(ladder.judged, law)),
+    ...jointGroups.map((group) => jointActor(levelRater.judged, group)),
+    ...JURISDICTIONS.map((law) => governmentUnder(levelRater.judged, law)),
   ];
-  return Object.fromEntries(actors.map((actor) => [actor.id, ladder.place(actor).level]));
+  return Object.fromEntries(actors.map((actor) => [actor.id, levelRater.place(actor).level]));
 }
 
 /** One answer of the operator, or one of the tenant. */
@@ -100,17 +100,19 @@ type Step = Answers | { readonly hsmsFrom: ReturnType<typeof rentedFrom> } | { r
 
 /** Returns the answers in a random order, in which a company's law follows its name. */
 function drawSteps(): readonly Step[] {
-  const law = pick(LAWS);
+  const law = pick(JURISDICTIONS);
   const isSelfHosted = pick([true, false]);
   const questions: (readonly Step[])[] = [
     [{ selfHosted: isSelfHosted ? ACCOUNT : 'no' }],
     [{ law: [law] }],
-    [{ accountLaw: isSelfHosted ? law : pick(LAWS) }],
+    [{ accountLaw: isSelfHosted ? law : pick(JURISDICTIONS) }],
     [{ root: 'Ann' }],
-    pick([[{ provider: 'nobody' }], [{ provider: 'Acme' }, { providerLaw: pick(LAWS) }]]),
-    pick([[rentedFrom('nobody')], [rentedFrom('Rack'), rentedFrom('Rack', pick(LAWS))]]).map((hsmsFrom) => ({
-      hsmsFrom,
-    })),
+    pick([[{ provider: 'nobody' }], [{ provider: 'Acme' }, { providerLaw: pick(JURISDICTIONS) }]]),
+    pick([[rentedFrom('nobody')], [rentedFrom('Rack'), rentedFrom('Rack', pick(JURISDICTIONS))]]).map(
+      (hsmsFrom) => ({
+        hsmsFrom,
+      }),
+    ),
   ];
   return Array.from({ length: questions.length }, () => questions.splice(below(questions.length), 1)).flat(2);
 }
@@ -135,7 +137,7 @@ for (let round = 0; round < rounds(12); round++) {
           hsm: hsmsOn(host, isConnected, { provider: tenant.provider }),
           backups: [backupAt(kms.clock.time, { where })],
           machine: { seal },
-          sources: { supposedLaws: lawsIn(tenant.law) },
+          sources: { supposedLaws: jurisdictionsIn(tenant.law) },
         }),
       );
     let before = await levels();

@@ -10,7 +10,7 @@ import { reportPage } from '../../../src/server/custody/html/page.ts';
 import { overviewOf } from '../../../src/server/custody/report/overview.ts';
 import { unpackReport } from '../../../src/server/custody/report/packed.ts';
 import { shortName } from '../../../src/server/custody/report/text.ts';
-import { actorWords } from '../../../src/server/custody/text/party-names.ts';
+import { actorText } from '../../../src/server/custody/text/party-names.ts';
 import { configSection, credentialsSection } from '../../../src/server/operator/accounts/aws-files.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
 import { inThisProcess, lockholm } from '../../support/command-line.ts';
@@ -264,7 +264,7 @@ test('every printed name is accepted as input', async () => {
     assert.fail();
   const names = new Set([
     ...overviewOf(subjects).columns,
-    ...shared.rows.flatMap(({ actor }) => [actor.id, actorWords(actor)]),
+    ...shared.rows.flatMap(({ actor }) => [actor.id, actorText(actor)]),
     ...shared.answers.flatMap(({ actor, name }) => [actor, name]),
     ...[
       'third',

@@ -14,7 +14,7 @@ import { reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { RENEWAL_ROW } from '../../../src/server/platform/database/pending-renewal.ts';
 import { recount } from '../../../src/server/platform/database/recount.ts';
 import { endStolenSeal } from '../../../src/server/rotation/stolen.ts';
-import { findOutsideRights } from '../../../src/server/services/lockholm/index.ts';
+import { findExternalPermissions } from '../../../src/server/services/lockholm/index.ts';
 import { bucketTable } from '../../../src/server/services/s3/index.ts';
 import { newUploadId } from '../../../src/server/services/s3/model/multipart/upload-ids.ts';
 import { policyOf } from '../../support/any-service.ts';
@@ -137,7 +137,7 @@ test('an unfinished renewal is listed', async () => {
 
 test('each audience of an OIDC provider is a right to confirm', async () => {
   await overwriteRow(rows, 'iam', 'AOPA1', { account: ACCOUNT, name: 'id.example', clientIds: ['a', 'b'] });
-  const reasons = (await findOutsideRights(rows, ACCOUNT)).map(({ Why }) => Why);
+  const reasons = (await findExternalPermissions(rows, ACCOUNT)).map(({ Why }) => Why);
   assert.match(reasons.join(), /audience a\..*audience b\./);
 });
 
@@ -145,7 +145,7 @@ test('a statement for everybody admits the other accounts that its conditions na
   const Condition = { StringEquals: { 'aws:PrincipalAccount': [ACCOUNT, OTHER_ACCOUNT] } };
   const trust = policyOf({ Effect: 'Allow', Principal: '*', Action: 'sts:AssumeRole', Condition });
   await overwriteRow(rows, 'iam', 'AROA1', { account: ACCOUNT, name: 'door', path: '/', trust });
-  const right = (await findOutsideRights(rows, ACCOUNT)).find(({ Name }) => Name.endsWith('role/door'));
+  const right = (await findExternalPermissions(rows, ACCOUNT)).find(({ Name }) => Name.endsWith('role/door'));
   assert.deepEqual(right?.admits, ['*', OTHER_ACCOUNT]);
 });
 
@@ -158,7 +158,7 @@ test('only grants that are in force for other accounts are rights to confirm', a
   await grantTo(`arn:aws:iam::${OTHER_ACCOUNT}:root`, 'foreign');
   const { GrantId } = await grantTo(`arn:aws:iam::${OTHER_ACCOUNT}:root`, 'revoked');
   await kms.call('RevokeGrant', { KeyId, GrantId });
-  const rights = (await findOutsideRights(rows, ACCOUNT)).filter(({ Name }) => Name === KeyId);
+  const rights = (await findExternalPermissions(rows, ACCOUNT)).filter(({ Name }) => Name === KeyId);
   assert.deepEqual(
     rights.map(({ admits }) => admits),
     [[OTHER_ACCOUNT]],
@@ -166,11 +166,11 @@ test('only grants that are in force for other accounts are rights to confirm', a
 });
 
 test('neither a Deny nor the provider of another account is a right to confirm', async () => {
-  const before = await findOutsideRights(rows, ACCOUNT);
+  const before = await findExternalPermissions(rows, ACCOUNT);
   const trust = policyOf({ Effect: 'Deny', Principal: '*', Action: 'sts:AssumeRole' });
   await overwriteRow(rows, 'iam', 'AROA2', { account: ACCOUNT, name: 'closed', path: '/', trust });
   await overwriteRow(rows, 'iam', 'AOPA2', { account: OTHER_ACCOUNT, name: 'id.example', clientIds: ['c'] });
-  assert.deepEqual(await findOutsideRights(rows, ACCOUNT), before);
+  assert.deepEqual(await findExternalPermissions(rows, ACCOUNT), before);
 });
 
 test('the list has the roles of the company’s sign-in, but no step that locks colleagues out', async () => {

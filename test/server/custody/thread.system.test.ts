@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test';
 import type { Worker } from 'node:worker_threads';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { CustodyThread } from '../../../src/server/custody/thread/client.ts';
-import type { FrontSources } from '../../../src/server/custody/thread/messages.ts';
+import type { ApiProcessSources } from '../../../src/server/custody/thread/messages.ts';
 import { type ScanOptions, StoreError } from '../../../src/server/platform/database/contract.ts';
 import { startServer } from '../platform/api/server.ts';
 
@@ -28,7 +28,7 @@ function openThread(
     declarationsEntries: () => [],
     declarations: () => [],
   };
-  const sources = { all, clusters: {} } as unknown as FrontSources;
+  const sources = { all, clusters: {} } as unknown as ApiProcessSources;
   const thread = new CustodyThread(sources);
   const ask = () => thread.answer(FIRST_ACCOUNT, 'ReportCustody', {});
   return { all, ask };

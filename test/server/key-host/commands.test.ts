@@ -10,7 +10,7 @@ import { backupKeyOf } from '../../../src/keys/seal/file/backup-key.ts';
 import { loadSeal, openByFile } from '../../../src/keys/seal/file/file.ts';
 import { newSealKeys } from '../../../src/keys/seal/file/root-keys.ts';
 import { writePermit } from '../../../src/keys/seal/permit.ts';
-import type { SealedPoint } from '../../../src/keys/seal/state.ts';
+import type { SealedRecoveryPoint } from '../../../src/keys/seal/state.ts';
 import { connectKeyHost, KeyHostClient } from '../../../src/server/key-host/client.ts';
 import { checkSealOpens, fetchBackupKey } from '../../../src/server/key-host/commands.ts';
 import type { KeyHostState } from '../../../src/server/key-host/operator.ts';
@@ -36,7 +36,11 @@ test('a restore gets its backup key from the key host, and is refused a point of
   });
   const check = ({ root }: typeof own) => {
     const domainState = sealDomainState(root, newDomainState(0, false), Buffer.alloc(12));
-    return checkSealOpens(settingsOf(host), { domainState, time: 0, generation: 3 } as SealedPoint, noShares);
+    return checkSealOpens(
+      settingsOf(host),
+      { domainState, time: 0, generation: 3 } as SealedRecoveryPoint,
+      noShares,
+    );
   };
   assert.equal(await check(own), 'opens');
   await assert.rejects(check(newSealKeys()), {

@@ -27,7 +27,7 @@ import {
   MAX_ENGINE_PAIRS,
 } from '../../../src/server/key-host/messages.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
-import { frontPlan } from '../../../src/server/supervisor/api-process-sandbox.ts';
+import { apiProcessPlan } from '../../../src/server/supervisor/api-process-sandbox.ts';
 import type { KeyBackend } from '../../../src/server/supervisor/key-backend.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 import { type Host, LOOPBACK, startHost, until } from './site.ts';
@@ -63,9 +63,9 @@ async function openLink({ address, key }: Host) {
 function echoInsteadOfEngines(host: Host): void {
   host.running().hosted.keys.startEngines = ({ onPair }) => ({
     requestPair: (lane) =>
-      void makePair().then(([front, engine]) => {
+      void makePair().then(([apiProcess, engine]) => {
         engine.on('error', () => undefined).pipe(engine);
-        onPair(lane, front, 0);
+        onPair(lane, apiProcess, 0);
       }),
     pid: () => undefined,
     stop: async () => undefined,
@@ -320,7 +320,7 @@ test('a server with a key host refuses to be given a seal', () => {
 
 test('the sandbox of the front treats the pre-shared key as it does a seal', () => {
   const flags = { keyHost: 'keys:1', keyHostKey: '/etc/lockholm/key' };
-  const { secrets, needs } = frontPlan(loadSettings({ flags, env: {}, cwd: '/' }));
+  const { secrets, needs } = apiProcessPlan(loadSettings({ flags, env: {}, cwd: '/' }));
   assert.ok(secrets.includes(flags.keyHostKey));
   assert.ok(needs.every(({ path }) => path !== flags.keyHostKey));
 });

@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import type { Caller } from '../../../src/base/aws/call.ts';
 import {
   hasRefusedRows,
-  requireAllowedWhileHeld,
+  requireAllowedInRecoveryMode,
 } from '../../../src/server/log-tree/operations/refused-rows.ts';
 import { indexJob } from '../../../src/server/log-tree/rebuild-indexes.ts';
 import { tables } from '../../../src/server/operator/subsystems.ts';
@@ -64,8 +64,8 @@ test('a rebuild stops counting removed keys, but does not accept the loss of obj
   const object = { ...noAmounts(), account: '', bucket: 'files', table: 'object', rowCount: 1 };
   await store.commit({ entries: [object, { ...object, account: OWN, bucket: '', table: 'key' }] });
   await indexJob(rows, tables, store).run(REBUILD, jobContext());
-  const cut = await store.cut();
-  const ledger = await cut.ledger().finally(() => cut.close());
+  const readSnapshot = await store.readSnapshot();
+  const ledger = await readSnapshot.ledger().finally(() => readSnapshot.close());
   assert.deepEqual(
     ledger.map(({ table, rowCount }) => [table, rowCount]),
     [['object', 1]],
@@ -100,7 +100,7 @@ test('a tenant learns of refused rows of its own account only, and of no order',
 
 test('a held server lets only its operator read, repair, accept rows and begin a new log', () => {
   const attempt = (type: Caller['type'], name: string, readOnly = false) =>
-    requireAllowedWhileHeld({ caller: { type }, bound: { operation: { name, readOnly } } });
+    requireAllowedInRecoveryMode({ caller: { type }, bound: { operation: { name, readOnly } } });
   attempt('Operator', 'CheckRows', true);
   for (const name of ['StartScrub', 'PutBackRows', 'AcceptRows']) attempt('Operator', name);
   attempt('Operator', 'BeginNewLog');

@@ -29,7 +29,7 @@ import { PolicyAuthorizer } from '../../../src/server/platform/auth/policy-autho
 import type { Store } from '../../../src/server/platform/database/contract.ts';
 import { engineAuthenticator } from '../../../src/server/platform/database/engine-authenticator.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
-import type { FrontRows, RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows, RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../../src/server/platform/database/sqlite/store.ts';
 import { ClockGuard } from '../../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner } from '../../../src/server/platform/jobs/job-runner.ts';
@@ -64,7 +64,7 @@ export interface TestNode {
   readonly store: Store;
   readonly journal: TestJournal;
   readonly domain: Domain;
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   readonly kms: Kms;
   readonly parts: {
     readonly journal: TestJournal;

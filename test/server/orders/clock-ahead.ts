@@ -1,4 +1,6 @@
 /** Preloaded into the supervisor, it sets the front's clock ahead by CLOCK_AHEAD_MS. */
-import { preloadIntoFront } from '../../support/preload.ts';
+import { preloadIntoApiProcess } from '../../support/preload.ts';
 
-preloadIntoFront(`const { now } = Date; Date.now = () => now() + ${Number(process.env.CLOCK_AHEAD_MS)};`);
+preloadIntoApiProcess(
+  `const { now } = Date; Date.now = () => now() + ${Number(process.env.CLOCK_AHEAD_MS)};`,
+);

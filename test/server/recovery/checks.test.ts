@@ -6,19 +6,19 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { choicePath, pendingRestorePath } from '../../../src/base/files/data-files.ts';
+import { pendingRestorePath, recoveryChoicePath } from '../../../src/base/files/data-files.ts';
 import { HOME_REGION } from '../../../src/base/ids.ts';
 import { BackupError } from '../../../src/server/backup/errors.ts';
 import { isReplacing, readyPath, replaceData } from '../../../src/server/backup/replace-data.ts';
-import { ArchiveWriter, openPoint } from '../../../src/server/backup/repository/archive.ts';
+import { ArchiveWriter, openRecoveryPoint } from '../../../src/server/backup/repository/archive.ts';
 import { pointName } from '../../../src/server/backup/repository/repository.ts';
 import { readPendingRestore } from '../../../src/server/backup/restore/pending-restore.ts';
 import { syncTree } from '../../../src/server/backup/restore/target-files.ts';
 import {
   isHeld,
   keepHeldData,
-  refuseHeld,
-  storeHold,
+  refuseInRecoveryMode,
+  storeRecoveryMode,
 } from '../../../src/server/backup/stored-recovery-mode.ts';
 import { listGaps, recordGap } from '../../../src/server/history/gaps.ts';
 import { placeOperatorSocket } from '../../../src/server/operator/socket.ts';
@@ -29,16 +29,16 @@ import { consoleKeyTable } from '../../../src/server/platform/auth/console-sessi
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { untypedTable } from '../../../src/server/platform/database/table.ts';
-import { carryOut } from '../../../src/server/recovery/apply-choice.ts';
+import { applyRecoveryChoice } from '../../../src/server/recovery/apply-choice.ts';
 import { type ReconcilerParts, rollPartsFor } from '../../../src/server/recovery/newest-point.ts';
 import { noteGap, readPendingGap } from '../../../src/server/recovery/pending-gap.ts';
-import { Reconciler, type Testimony } from '../../../src/server/recovery/reconciler.ts';
+import { type NodeReport, Reconciler } from '../../../src/server/recovery/reconciler.ts';
 import {
   applyPoints,
+  canSkipPoints,
   claimRepository,
   DivergedError,
   findMissed,
-  mayLeave,
   type RollParts,
 } from '../../../src/server/recovery/roll-forward.ts';
 import type { StoredState } from '../../../src/server/recovery/stored-state.ts';
@@ -55,7 +55,7 @@ async function fallBehind(t: TestContext) {
   await change().then(() => save(false));
   const journal = await snapshotLog({ store: (source.journal as TestJournal).store, authenticator });
   for (const _ of [2, 3]) await change().then(() => save(false));
-  const point = (number: number) => openPoint(folder, pointName(number));
+  const point = (number: number) => openRecoveryPoint(folder, pointName(number));
   const { position, schema } = (await point(1)).summary;
   const roll = {
     inside: { head: { position, schema, pruned: '0' }, query: async () => [] },
@@ -115,17 +115,17 @@ test('a point is not skipped if the database lacks one of its changes to keys or
   await source.journal.append(event({ name: ROWS_CHANGED, type: 'LockholmEvent' }));
   await save(false);
   const later = { ...roll, newest: await point(4) };
-  assert.equal(await mayLeave(later, await findMissed(later)), false);
+  assert.equal(await canSkipPoints(later, await findMissed(later)), false);
 });
 
 test('only one of two databases can claim the repository, and the other cannot skip that claim', async (t) => {
   const { roll, point } = await fallBehind(t);
-  assert.equal(await mayLeave(roll, await findMissed(roll)), true);
+  assert.equal(await canSkipPoints(roll, await findMissed(roll)), true);
   await claimRepository(roll);
   const claimed = { ...roll, newest: await point(4) };
   await assert.rejects(claimRepository(roll), /written by another process/);
   assert.equal((await point(4)).hash, claimed.newest.hash);
-  assert.equal(await mayLeave(claimed, await findMissed(claimed)), false);
+  assert.equal(await canSkipPoints(claimed, await findMissed(claimed)), false);
 });
 
 test('a database is not rolled forward to a forged, swapped or foreign point, or if it is a drill', async (t) => {
@@ -156,7 +156,7 @@ function emptyDatabase(isOpen: boolean): ReconcilerParts {
 test('an emptied database holds a node that has used it, but not one whose folder is from elsewhere', async () => {
   for (const isOpen of [true, false]) {
     const outcome = async (id: string, wasServing: boolean) => {
-      const own = { wasServing, history: { log: 'log', commit: { id } } } as Testimony;
+      const own = { wasServing, history: { log: 'log', commit: { id } } } as NodeReport;
       return (await new Reconciler(emptyDatabase(isOpen), own).attempt()).is;
     };
     assert.equal(await outcome('this', false), 'held');
@@ -168,26 +168,26 @@ test('an emptied database holds a node that has used it, but not one whose folde
 test('a recovery resumes after an outage, and an impossible one is dropped without a restore', async (t) => {
   const data = await temporaryFolder(t);
   const choice = { id: 'choice', way: 'keep' } as const;
-  await writeFile(choicePath(data), JSON.stringify(choice));
+  await writeFile(recoveryChoicePath(data), JSON.stringify(choice));
   const away = { database: { transaction: () => Promise.reject(new Error('outage')) } };
-  await assert.rejects(carryOut(choice, data, away as unknown as ReconcilerParts), /outage/);
-  assert.ok(existsSync(choicePath(data)));
-  await assert.rejects(carryOut(choice, data, emptyDatabase(true)), /nothing to recover/);
-  assert.ok(!existsSync(choicePath(data)) && !existsSync(pendingRestorePath(data)));
+  await assert.rejects(applyRecoveryChoice(choice, data, away as unknown as ReconcilerParts), /outage/);
+  assert.ok(existsSync(recoveryChoicePath(data)));
+  await assert.rejects(applyRecoveryChoice(choice, data, emptyDatabase(true)), /nothing to recover/);
+  assert.ok(!existsSync(recoveryChoicePath(data)) && !existsSync(pendingRestorePath(data)));
 });
 
 test('a hold survives a power cut, and keeps the time of the state that was found first', async (t) => {
   const { folder, cutPower } = await createVolatileFolder(t);
-  for (const time of [1000, 2000]) storeHold(folder, time);
+  for (const time of [1000, 2000]) storeRecoveryMode(folder, time);
   assert.ok(isHeld(cutPower()));
   await keepHeldData(folder);
   assert.equal((await readPendingRestore(folder))?.time, 1000);
 });
 
 test('a held server is always refused, and the error names the point to roll to if there is one', async () => {
-  await assert.rejects(refuseHeld(Promise.resolve()), /was found behind/);
-  await assert.rejects(refuseHeld(Promise.reject(new Error('outage'))), /was found behind/);
-  await assert.rejects(refuseHeld(Promise.reject(new BackupError('behind', 'point 3'))), /point 3/);
+  await assert.rejects(refuseInRecoveryMode(Promise.resolve()), /was found behind/);
+  await assert.rejects(refuseInRecoveryMode(Promise.reject(new Error('outage'))), /was found behind/);
+  await assert.rejects(refuseInRecoveryMode(Promise.reject(new BackupError('behind', 'point 3'))), /point 3/);
 });
 
 for (const when of ['during', 'after'])

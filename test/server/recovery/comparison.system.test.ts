@@ -12,8 +12,8 @@ import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
 import { guardRemovals } from '../../../src/server/backup/repository/removals.ts';
 import { firstRetained, pointName } from '../../../src/server/backup/repository/repository.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
-import { PointWriter } from '../../../src/server/backup/write/recovery-point-writer.ts';
-import { readOwnHead } from '../../../src/server/backup/write/rollback-check.ts';
+import { RecoveryPointWriter } from '../../../src/server/backup/write/recovery-point-writer.ts';
+import { requireCurrentHead } from '../../../src/server/backup/write/rollback-check.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
 import { knownBackups } from '../../../src/server/operator/custody/machine.ts';
 import { ClockGuard } from '../../../src/server/platform/jobs/clock-guard.ts';
@@ -32,7 +32,12 @@ test('nothing is destroyed until the repository has been compared, and a later o
   const backup = new ContinuousBackup({
     ...usualParts,
     // Each point fails, so the outage continues after the repository has answered.
-    source: { ...source, rows, deployment: nodeBackup, cut: () => Promise.reject(new Error('outage')) },
+    source: {
+      ...source,
+      rows,
+      deployment: nodeBackup,
+      readSnapshot: () => Promise.reject(new Error('outage')),
+    },
     path,
   });
   closing.defer(() => backup.stop());
@@ -130,12 +135,12 @@ test('a server that is behind a repository treats it as its own only if it has w
     ...parts,
     source: { ...parts.source, store: { ...source.store, position: async () => '0' } },
   };
-  await assert.rejects(readOwnHead(folder, behind), { isProven: false });
+  await assert.rejects(requireCurrentHead(folder, behind), { isProven: false });
   const { writer } = await openSession(parts, pruner.repository, ignore);
   await change();
   await writer.write(false);
   await writer.copied();
-  await assert.rejects(readOwnHead(folder, behind), { isProven: true });
+  await assert.rejects(requireCurrentHead(folder, behind), { isProven: true });
 });
 
 test('a restored server counts as replaced by a point of its successor, but not by an older or foreign point', async (t) => {
@@ -156,9 +161,9 @@ test('a restored server counts as replaced by a point of its successor, but not 
   await own.writer.copied();
   await change();
   await (await open()).save(false);
-  await assert.rejects(readOwnHead(folder, parts), ReplacedError);
+  await assert.rejects(requireCurrentHead(folder, parts), ReplacedError);
   await assert.rejects(own.writer.checkNotReplaced(), ReplacedError);
-  const elsewhere = new PointWriter({
+  const elsewhere = new RecoveryPointWriter({
     source: parts.source,
     repository: pruner.repository,
     id: 'other',
@@ -170,7 +175,7 @@ test('a restored server counts as replaced by a point of its successor, but not 
   await assert.rejects(elsewhere.checkNotReplaced(), /belongs to another repository/);
 
   for (const number of [2, 3]) await folder.remove(pointName(number));
-  await assert.rejects(readOwnHead(folder, parts), /check that --backup/);
+  await assert.rejects(requireCurrentHead(folder, parts), /check that --backup/);
 });
 
 const earlier = {
@@ -197,7 +202,7 @@ test('a drill that was promoted on a former repository causes no hold', async (t
   await writer.copied();
   assert.equal((await getBackup(rows, earlier.id))?.value.isLeft, true);
 
-  const drill = new PointWriter({
+  const drill = new RecoveryPointWriter({
     source: { ...source, timeline: () => 'drill' },
     repository,
     id,
@@ -209,10 +214,10 @@ test('a drill that was promoted on a former repository causes no hold', async (t
   await change();
   await drill.write(false);
   await drill.copied();
-  await assert.rejects(readOwnHead(folder, parts), ReplacedError);
+  await assert.rejects(requireCurrentHead(folder, parts), ReplacedError);
   await leaveOtherRepositories(rows, 'next');
   await assert.rejects(
-    readOwnHead(folder, parts),
+    requireCurrentHead(folder, parts),
     (error) => error instanceof BackupError && error.code === 'behind' && !(error instanceof OutdatedError),
   );
 });
@@ -231,7 +236,7 @@ test('if a point cannot be authenticated during a rotation of the seal, the cust
   await writer.copied();
   const domain = { inForce: { ...source.domain.inForce, sealGeneration: 2 } };
   const store = { ...source.store, position: async () => '-1' };
-  await assert.rejects(readOwnHead(folder, { ...parts, source: { ...parts.source, domain, store } }), {
+  await assert.rejects(requireCurrentHead(folder, { ...parts, source: { ...parts.source, domain, store } }), {
     message: /cannot be authenticated/,
     isProven: false,
   });

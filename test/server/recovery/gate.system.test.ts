@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { after, type TestContext, test } from 'node:test';
-import { choicePath } from '../../../src/base/files/data-files.ts';
+import { recoveryChoicePath } from '../../../src/base/files/data-files.ts';
 import { EngineError } from '../../../src/keys/engine/protocol/messages.ts';
 import type { PendingRestore } from '../../../src/server/backup/restore/pending-restore.ts';
 import { RESTORE_ROW, restoreTable } from '../../../src/server/backup/restore/suspension.ts';
@@ -15,13 +15,13 @@ import { closeGate, enterGate, readGateHead } from '../../../src/server/platform
 import { recordRestore, replaceRows } from '../../../src/server/platform/database/postgres/loader.ts';
 import { openPostgresStore } from '../../../src/server/platform/database/postgres/store.ts';
 import { encodeContent } from '../../../src/server/platform/database/row-content.ts';
-import { carryOut, openForRestore } from '../../../src/server/recovery/apply-choice.ts';
+import { applyRecoveryChoice, openForRestore } from '../../../src/server/recovery/apply-choice.ts';
 import { findNewest, type ReconcilerParts } from '../../../src/server/recovery/newest-point.ts';
 import {
   FOREIGN_POINT,
-  holdForRepository,
+  type NodeReport,
   Reconciler,
-  type Testimony,
+  recoveryModeForRepository,
 } from '../../../src/server/recovery/reconciler.ts';
 import { encodeState } from '../../../src/server/rotation/domain-keys/state-row.ts';
 import { pauseAt, withFaults } from '../../support/faults.ts';
@@ -100,7 +100,7 @@ async function atGate(t: TestContext) {
       });
       await closeGate(database);
     },
-    attempt({ lost = {}, own = {} as Partial<Testimony>, repository = files, through = database } = {}) {
+    attempt({ lost = {}, own = {} as Partial<NodeReport>, repository = files, through = database } = {}) {
       const testimony = {
         node: NODE,
         nodes: [NODE],
@@ -114,8 +114,8 @@ async function atGate(t: TestContext) {
       ).attempt();
     },
     async choose(way: 'keep' | 'forward') {
-      await writeFile(choicePath(folder), '');
-      await carryOut({ id: 'choice', way }, folder, { ...parts, repository: undefined });
+      await writeFile(recoveryChoicePath(folder), '');
+      await applyRecoveryChoice({ id: 'choice', way }, folder, { ...parts, repository: undefined });
     },
   };
 }
@@ -184,9 +184,9 @@ for (const [what, interfere] of Object.entries({
 
 test('a point that another node has found holds a node whose repository lacks it', async (t) => {
   const { attempt } = await atGate(t);
-  await holdForRepository(database, 2);
+  await recoveryModeForRepository(database, 2);
   await assertHeld(attempt(), /that this node cannot read/);
-  await holdForRepository(database, FOREIGN_POINT);
+  await recoveryModeForRepository(database, FOREIGN_POINT);
   await assertHeld(attempt(), /a recovery point of another server/);
 });
 

@@ -84,14 +84,14 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
         const before = await sql(primary.url, tree);
         const standby = await this.laggingStandby();
         await calls();
-        const fronts = cluster.nodes.flatMap(({ pid }) => processesOf(pid, 'server/api-process/main'));
-        for (const pid of fronts) process.kill(pid, 'SIGSTOP');
+        const apiProcesses = cluster.nodes.flatMap(({ pid }) => processesOf(pid, 'server/api-process/main'));
+        for (const pid of apiProcesses) process.kill(pid, 'SIGSTOP');
         try {
           if (!isDeepStrictEqual(await sql(primary.url, tree), before)) continue;
           await primary.stop('immediate');
           return standby;
         } finally {
-          for (const pid of fronts) process.kill(pid, 'SIGCONT');
+          for (const pid of apiProcesses) process.kill(pid, 'SIGCONT');
         }
       }
     },

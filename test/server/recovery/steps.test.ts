@@ -9,7 +9,7 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { choicePath } from '../../../src/base/files/data-files.ts';
+import { recoveryChoicePath } from '../../../src/base/files/data-files.ts';
 import { registerRecover } from '../../../src/cli/commands/recover/index.ts';
 import { placeOperatorSocket } from '../../../src/server/operator/socket.ts';
 import { HELD } from '../../../src/server/recovery/recovery-mode.ts';
@@ -33,7 +33,7 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
   const server = createServer(({ url = '' }, response) => {
     const name = url.split('/').at(-1) ?? '';
     if (!(name in answers)) changes.push(name);
-    if (state === 'held' && !existsSync(choicePath(data)))
+    if (state === 'held' && !existsSync(recoveryChoicePath(data)))
       response.writeHead(503).end(JSON.stringify({ code: HELD, message: 'held', hold }));
     else response.end(JSON.stringify(answers[name] ?? { SuspendedAccounts: [], UnsecuredAccounts: [] }));
   });
@@ -45,8 +45,12 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
     args,
     {},
   );
-  if (existsSync(choicePath(data)))
-    assert.equal(statSync(choicePath(data)).uid, statSync(data).uid, 'the server must own what root writes');
+  if (existsSync(recoveryChoicePath(data)))
+    assert.equal(
+      statSync(recoveryChoicePath(data)).uid,
+      statSync(data).uid,
+      'the server must own what root writes',
+    );
   assert.equal(process.geteuid?.(), process.getuid?.());
   return { stderr, changes };
 }

@@ -28,7 +28,7 @@ const kms = site.kmsAt(first.endpoint);
 const otherKms = site.kmsAt(second.endpoint);
 const ledger = new Ledger();
 
-function signalFront(signal: NodeJS.Signals): void {
+function signalApiProcess(signal: NodeJS.Signals): void {
   for (const pid of processesOf(first.pid, 'server/api-process/main')) process.kill(pid, signal);
 }
 
@@ -84,7 +84,7 @@ test('a kill at each stage of rolling forward is survived', async () => {
     if (stages.length === 0 || !statement.includes(stages[0] ?? '')) return true;
     stages.shift();
     killed = Date.now();
-    signalFront('SIGKILL');
+    signalApiProcess('SIGKILL');
     return false;
   };
   await site.failOver(standby);
@@ -146,10 +146,10 @@ test('a copy that is started by mistake is held, and the original continues its 
 test('points of a writer that no running node has seen are applied only by lockholm recover', async () => {
   const standby = await site.laggingStandby();
   for (const _ of [1, 2]) await ledger.round(kms);
-  signalFront('SIGSTOP');
+  signalApiProcess('SIGSTOP');
   await new HistoryFile(first.data).update({ nodes: [] });
   await site.failOver(standby);
-  signalFront('SIGKILL');
+  signalApiProcess('SIGKILL');
   await until('the node is held', () => /the server is in recovery mode.*is a copy/.test(first.logged()));
   await until('it says so', async () =>
     /is in recovery mode/.test((await lockholm(['status', '--data', first.data])).stderr),

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { choicePath } from '../../../src/base/files/data-files.ts';
+import { recoveryChoicePath } from '../../../src/base/files/data-files.ts';
 import { until } from '../../../tools/cluster/checker.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians, runApproved } from '../../support/custodians.ts';
@@ -71,7 +71,7 @@ test('the id of an earlier recovery cannot be reused to avoid the suspension of 
   await newcomer?.stop();
   const data = join(site.folder, 'newcomer');
   const [restore] = await sql<{ id: string }>(site.url, 'SELECT id FROM lockholm.restore');
-  writeFileSync(choicePath(data), JSON.stringify({ id: restore?.id, way: 'keep' }), { mode: 0o600 });
+  writeFileSync(recoveryChoicePath(data), JSON.stringify({ id: restore?.id, way: 'keep' }), { mode: 0o600 });
   const starting = startProcess({ data, args: site.argsFor(site.url) }).then((server) => server.stop());
   await assert.rejects(starting, /carried out before/);
 });

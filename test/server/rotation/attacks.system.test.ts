@@ -7,7 +7,7 @@ import { writePermit } from '../../../src/keys/seal/permit.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import { ArchiveWriter, openArchive } from '../../../src/server/backup/repository/archive.ts';
 import { folderRepository } from '../../../src/server/backup/repository/folder.ts';
-import type { Point } from '../../../src/server/backup/repository/recovery-point.ts';
+import type { RecoveryPoint } from '../../../src/server/backup/repository/recovery-point.ts';
 import { listNumbered, pointName } from '../../../src/server/backup/repository/repository.ts';
 import { isHeld } from '../../../src/server/backup/stored-recovery-mode.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
@@ -54,7 +54,10 @@ test('a replaced server stops, although its successor has rotated the seal, but 
     await assert.rejects(callUnchecked(successor.data, name, input), /restored copy.*promote/s);
 
   const repository = folderRepository(site.path('repo'));
-  const head = await openArchive<Point>(repository, (await listNumbered(repository, 'points')).at(-1) ?? '');
+  const head = await openArchive<RecoveryPoint>(
+    repository,
+    (await listNumbered(repository, 'points')).at(-1) ?? '',
+  );
   const name = pointName(head.summary.number + 1);
   const forged = { ...head.summary, seal: 2, rotations: { 1: Buffer.alloc(33).toString('base64') } };
   await new ArchiveWriter(repository, name).publish(forged, { authenticate: async () => [Buffer.alloc(33)] });

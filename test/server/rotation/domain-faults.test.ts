@@ -170,12 +170,12 @@ test('a token is not stored once another front has replaced its domain key, even
 });
 
 test('re-encryption names a token that it could not replace, and skips those that are done', async () => {
-  const front = await start();
-  const { rows, engine, domain, tables } = front;
+  const apiProcess = await start();
+  const { rows, engine, domain, tables } = apiProcess;
   for (const id of ['first', 'orphan']) await rows.commit(secretTable.insert(id, await newSecret(engine)));
   const { currentKey: target } = await domain.rotate();
   const rewrap = (call: Engine['call'], after = '') =>
-    rewrapPage({ ...firstCursor(tables), after }, { ...front, target, engine: { ...engine, call } });
+    rewrapPage({ ...firstCursor(tables), after }, { ...apiProcess, target, engine: { ...engine, call } });
   // A re-encryption that ignored the error would succeed at its second attempt.
   await assert.rejects(rewrap(mock.fn(engine.call, fail, { times: 1 })), fault);
   const refused = await rewrap(() => Promise.reject(new EngineError('wrong-token', '')));
@@ -191,12 +191,12 @@ test('re-encryption names a token that it could not replace, and skips those tha
 
 test('a damaged row keeps the old domain key, but all other tokens are re-encrypted', async () => {
   await using own = await openSite();
-  const front = await own.start();
-  const { rows, engine, domain } = front;
+  const apiProcess = await own.start();
+  const { rows, engine, domain } = apiProcess;
   for (const id of ['a', 'b', 'c']) await rows.commit(secretTable.insert(id, await newSecret(engine)));
   const intact = (await own.store.get(secretTable.name, 'b')) ?? assert.fail();
   await damageRow({ store: own.store, rows }, secretTable.name, 'b');
-  const job = rotationJob({ ...front, erase: async () => undefined, settleMs: 0 });
+  const job = rotationJob({ ...apiProcess, erase: async () => undefined, settleMs: 0 });
   const request = { id: 'domain', kind: ROTATION_JOB, due: 0, payload: { fromKey: 1 } };
   let cursor: Json = null;
   async function progress(next: Json): Promise<void> {
@@ -213,9 +213,9 @@ test('a damaged row keeps the old domain key, but all other tokens are re-encryp
 });
 
 test('a rotation of the domain key is refused while one is under way', async () => {
-  const front = await start();
-  const call = { record: {}, commit: (change) => front.rows.commit(change) } as OperatorCall;
-  const begin = async () => rotateDomainKey(front).run({}, call, null);
+  const apiProcess = await start();
+  const call = { record: {}, commit: (change) => apiProcess.rows.commit(change) } as OperatorCall;
+  const begin = async () => rotateDomainKey(apiProcess).run({}, call, null);
   await begin();
   await assert.rejects(begin, { code: 'RotationInProgressException' });
 });
@@ -247,9 +247,9 @@ test('the opening of the seal is journalled, unless its own file opened it', asy
 async function startRotating(at: typeof site) {
   const engine = localEngine(2);
   engine.domain.setFormerRootKey(Buffer.alloc(32, 1));
-  const front = await at.start({ engine });
+  const apiProcess = await at.start({ engine });
   let now = 0;
-  await overwriteRow(front.rows, 'node', 'other', { host: 'other-host', seen: now });
+  await overwriteRow(apiProcess.rows, 'node', 'other', { host: 'other-host', seen: now });
   const done = async () => undefined;
   const pause = mock.fn(async () => {
     now += LEASE_MS / 2;
@@ -257,7 +257,7 @@ async function startRotating(at: typeof site) {
   });
   const rotate = (more = {}) =>
     rotateSeal(rotatingSeal, {
-      ...front,
+      ...apiProcess,
       clock: { now: () => now },
       log: new JsonLog('error', assert.fail),
       rotation: rotationAmongNodes({
@@ -271,7 +271,7 @@ async function startRotating(at: typeof site) {
       dropSealedRows: done,
       ...more,
     } as never);
-  return { ...front, rotate, pause };
+  return { ...apiProcess, rotate, pause };
 }
 
 test('the seal is rotated only when no restore is pending and no other node runs', async () => {

@@ -68,9 +68,9 @@ export async function openSite() {
     };
   }
   async function start(given: Partial<DomainParts> = {}) {
-    const front = await load(given);
-    await front.domain.start(front.rows);
-    return front;
+    const apiProcess = await load(given);
+    await apiProcess.domain.start(apiProcess.rows);
+    return apiProcess;
   }
   return { ...parts, load, start, [Symbol.asyncDispose]: () => closing.disposeAsync() };
 }

@@ -8,7 +8,7 @@ import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { BATCH, type Check, inBatches, type Suspect } from '../../../src/server/scrub/contract.ts';
 import { ScrubJob } from '../../../src/server/scrub/job.ts';
 import { type Pass, ScrubRecords } from '../../../src/server/scrub/records.ts';
-import { Mender } from '../../../src/server/scrub/repairer.ts';
+import { Repairer } from '../../../src/server/scrub/repairer.ts';
 import { BACKGROUND_SHARE, Throttle } from '../../../src/server/scrub/throttle.ts';
 import { silentLog } from '../../support/calls.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
@@ -29,7 +29,7 @@ async function setUp(t: TestContext) {
       records,
       clock,
       log: silentLog,
-      mender: { mend: async () => undefined },
+      repairer: { repair: async () => undefined },
       budget: () => 300,
     };
     const running = new ScrubJob({ ...parts, checks: () => checks }, 0).run(stop.signal);
@@ -139,8 +139,8 @@ test('a wake does not shorten the pause after a costly step, unless an operator 
   const visited: number[] = [];
   t.mock.method(performance, 'now', () => now() + 100_000 * Math.min(visited.length, 1));
   const checks = () => [counting((item) => visited.push(item))];
-  const mender = { mend: async () => undefined };
-  const job = new ScrubJob({ records, clock, log: silentLog, mender, budget: () => 0, checks }, 0);
+  const repairer = { repair: async () => undefined };
+  const job = new ScrubJob({ records, clock, log: silentLog, repairer, budget: () => 0, checks }, 0);
   const stop = new AbortController();
   const running = job.run(stop.signal);
   try {
@@ -160,42 +160,42 @@ test('neither an outage nor an I/O error counts as damage, and a failed repair i
   const { records, clock } = await setUp(t);
   const suspect: Suspect = { kind: 'tiles', bundle: 0 };
   const outage = () => Promise.reject(new StoreError('unavailable', 'outage'));
-  const stateAfter = async (examine: ConstructorParameters<typeof Mender>[0]['examine']) => {
+  const stateAfter = async (examine: ConstructorParameters<typeof Repairer>[0]['examine']) => {
     const parts = { records, clock, log: silentLog, placeOf: () => '', journal: async () => undefined };
-    await new Mender({ ...parts, examine }).mend([suspect]);
+    await new Repairer({ ...parts, examine }).repair([suspect]);
     return (await records.finding(suspect))?.state;
   };
   await assert.rejects(stateAfter(outage), /outage/);
   assert.equal(await records.finding(suspect), undefined);
   assert.equal(await stateAfter(() => Promise.reject(new Error('EIO'))), 'unreadable');
-  assert.equal(await stateAfter(async () => ({ name: '', mend: outage })), 'pending');
-  assert.equal(await stateAfter(async () => ({ name: '', mend: async () => false })), 'lost');
-  assert.equal(await stateAfter(async () => ({ name: '', mend: async () => true })), undefined);
+  assert.equal(await stateAfter(async () => ({ name: '', repair: outage })), 'pending');
+  assert.equal(await stateAfter(async () => ({ name: '', repair: async () => false })), 'lost');
+  assert.equal(await stateAfter(async () => ({ name: '', repair: async () => true })), undefined);
 });
 
 test('an item that a read has reported counts as waiting until it has a finding', async (t) => {
   const { records, clock } = await setUp(t);
   const parts = { records, clock, log: silentLog, placeOf: () => '', journal: async () => undefined };
-  const mender = new Mender({ ...parts, examine: async () => ({ name: '', mend: async () => false }) });
-  for (const bundle of [0, 1]) mender.report({ kind: 'tiles', bundle });
-  await mender.mend([{ kind: 'tiles', bundle: 0 }]);
-  assert.equal(mender.waiting, 1);
-  const mending = mender.mendReported();
-  assert.equal(mender.waiting, 1);
-  await mending;
-  assert.equal(mender.waiting, 0);
+  const repairer = new Repairer({ ...parts, examine: async () => ({ name: '', repair: async () => false }) });
+  for (const bundle of [0, 1]) repairer.report({ kind: 'tiles', bundle });
+  await repairer.repair([{ kind: 'tiles', bundle: 0 }]);
+  assert.equal(repairer.waiting, 1);
+  const repairing = repairer.repairReported();
+  assert.equal(repairer.waiting, 1);
+  await repairing;
+  assert.equal(repairer.waiting, 0);
 });
 
 test('the mender tells when the last finding is gone, so that pruning can resume', async (t) => {
   const { records, clock } = await setUp(t);
   const suspect: Suspect = { kind: 'tiles', bundle: 0 };
-  const examined = [{ name: '', mend: async () => false }];
+  const examined = [{ name: '', repair: async () => false }];
   const parts = { records, clock, log: silentLog, placeOf: () => '', journal: async () => undefined };
-  const mender = new Mender({ ...parts, examine: async () => examined.pop() });
+  const repairer = new Repairer({ ...parts, examine: async () => examined.pop() });
   const afterRepairs = t.mock.fn(async () => undefined);
-  mender.afterRepairs = afterRepairs;
+  repairer.afterRepairs = afterRepairs;
   const calls: number[] = [];
   for (let i = 0; i < 3; i++)
-    calls.push(await mender.mend([suspect]).then(() => afterRepairs.mock.callCount()));
+    calls.push(await repairer.repair([suspect]).then(() => afterRepairs.mock.callCount()));
   assert.deepEqual(calls, [0, 1, 1]);
 });

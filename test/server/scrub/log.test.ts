@@ -35,7 +35,7 @@ async function signedAfter(
     },
   };
   const parts = { store, journal, copies, authenticator: journalAuthenticator, everyMs: () => DAY_MS };
-  await (await examineSegment(parts, 0))?.mend();
+  await (await examineSegment(parts, 0))?.repair();
   await journal.close();
   return signed.filter((header) => !real.some((block) => String(block.header) === header));
 }

@@ -12,7 +12,7 @@ import { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import { Host } from '../../../src/keys/hsm-host/host.ts';
 import { runSlotProgram } from '../../../src/keys/seal/program.ts';
 import { configSection, credentialsSection } from '../../../src/server/operator/accounts/aws-files.ts';
-import { isFromFront } from '../../../src/server/startup/ipc.ts';
+import { isFromApiProcess } from '../../../src/server/startup/ipc.ts';
 import { reservePorts } from '../../support/free-address.ts';
 
 const data = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-test-')));
@@ -35,7 +35,7 @@ test('a value from the server cannot add a setting to an AWS profile', () => {
 
 test('the supervisor ignores an address that is not safe in a shell', () => {
   const isAccepted = (endpoint: string, consoleUrl?: string) =>
-    isFromFront({ type: 'ready', endpoint, consoleUrl });
+    isFromApiProcess({ type: 'ready', endpoint, consoleUrl });
   assert.ok(isAccepted('https://[::1]:4566', 'http://localhost:4567/'));
   for (const address of ['http://a;id', 'http://$(id)', 'http://a\nid', 'file:///etc'])
     assert.deepEqual([isAccepted(address), isAccepted('http://a', address)], [false, false], address);
@@ -53,26 +53,27 @@ test('the program of a slot has neither its home nor its working folder in the d
 test('custody declare does not edit the file of another program that the front names', async (t) => {
   const other = join(data, 'network.yaml');
   writeFileSync(other, 'network: {}\n');
-  const front = createServer((_, reply) => reply.end(JSON.stringify({ SettingsFile: other })));
-  t.after(() => front.close());
-  await once(front.listen(join(data, 'operator.sock')), 'listening');
+  const apiProcess = createServer((_, reply) => reply.end(JSON.stringify({ SettingsFile: other })));
+  t.after(() => apiProcess.close());
+  await once(apiProcess.listen(join(data, 'operator.sock')), 'listening');
   await assert.rejects(declare({ data, by: 'a' }, {}), /name it with --config/);
   assert.equal(readFileSync(other, 'utf8'), 'network: {}\n');
 });
 
 test('the front cannot give a running HSM another device, which would get its PIN', async (t) => {
   const host = new Host({ data, log: () => undefined, requestSecret: () => undefined });
-  const front = new HostClient({ requestPair: () => undefined });
-  t.after(() => host.stop().finally(() => front.close()));
+  const apiProcess = new HostClient({ requestPair: () => undefined });
+  t.after(() => host.stop().finally(() => apiProcess.close()));
   const [near, far] = await makePair();
   host.attach(near);
-  front.attach(far);
-  await front.call('claim', {});
+  apiProcess.attach(far);
+  await apiProcess.call('claim', {});
   const ids = { hsmId: 'hsm-aaaaaaaaaaa', clusterId: 'cluster-aaaaaaaaaaa', family: 'cluster-aaaaaaaaaaa' };
   const start = { bootstrap: 0, made: false, mode: 0, backupId: '', clusterCertificate: '' };
   const lists = { members: [], peers: [], removed: [], clientNetworks: [] };
   const request = { ...ids, ...start, ...lists, address: '127.0.0.1', port: await reservePorts() };
-  const run = (name: string) => front.call('run', { ...request, device: { name, account: '000000000000' } });
+  const run = (name: string) =>
+    apiProcess.call('run', { ...request, device: { name, account: '000000000000' } });
   await run('safe');
   await run('safe');
   await assert.rejects(run('other'), /has another device/);

@@ -33,7 +33,7 @@ const [server] = cluster.nodes as [TestServer];
 const { endpoint } = server;
 const folders = [server.data, join(server.data, 'nodes', '2')];
 const statusOf = (data: string) => callOperator(data, 'GetStatus', {});
-const fronts = () => processesOf(server.pid, 'server/api-process/main');
+const apiProcesses = () => processesOf(server.pid, 'server/api-process/main');
 
 /** Makes calls on so many new connections that each node gets some. */
 async function callOnNewConnections(): Promise<void> {
@@ -59,7 +59,7 @@ test('one reload reaches every node', async () => {
 });
 
 test('a node that dies is restarted on the same port', async () => {
-  const [killed = 0] = fronts();
+  const [killed = 0] = apiProcesses();
   process.kill(killed, 'SIGKILL');
   // A dying process loses its command line before its socket, which until then gets connections.
   await until(async () => !existsSync(`/proc/${killed}`));
@@ -88,7 +88,7 @@ test('without PostgreSQL the setting is refused', async () => {
 });
 
 test('SIGTERM stops every node', async () => {
-  const running = fronts();
+  const running = apiProcesses();
   assert.equal(await server.stop(), 0);
   for (const pid of running) assert.throws(() => process.kill(pid, 0), { code: 'ESRCH' });
 });

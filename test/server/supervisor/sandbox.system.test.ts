@@ -21,7 +21,7 @@ const path = (...names: readonly string[]) => join(folder, ...names);
 /** Returns nothing while the front restarts. */
 const statusOf = ({ data }: TestServer) =>
   callUnchecked<Status>(data, 'GetStatus', {}).catch(() => undefined);
-const frontOf = ({ pid }: TestServer) => processesOf(pid, 'server/api-process/main')[0];
+const apiProcessOf = ({ pid }: TestServer) => processesOf(pid, 'server/api-process/main')[0];
 
 async function run({ data }: TestServer, ...words: readonly string[]): Promise<string> {
   const { stdout, stderr } = await lockholm([...words, '--data', data]);
@@ -65,21 +65,21 @@ describe('a server with a long data path, and its seal in another folder', { ski
 
   test('reads a certificate that Kubernetes has renewed, without a restart', async () => {
     const expiry = async () => JSON.stringify((await statusOf(server))?.Certificates);
-    const [front, before] = [frontOf(server), await expiry()];
+    const [apiProcess, before] = [apiProcessOf(server), await expiry()];
     renewSecret(200);
     await run(server, 'admin', 'reload');
     await until(async () => (await expiry()) !== before);
-    assert.equal(frontOf(server), front);
+    assert.equal(apiProcessOf(server), apiProcess);
   });
 
   test('backs up to a folder that has taken the place of the first, as a new mount does', async () => {
-    const front = frontOf(server);
+    const apiProcess = apiProcessOf(server);
     fs.renameSync(path('backup'), path('unmounted'));
     fs.mkdirSync(path('mounted'), { mode: 0o700 });
     for (const name of fs.readdirSync(path('unmounted')))
       fs.renameSync(path('unmounted', name), path('mounted', name));
     fs.renameSync(path('mounted'), path('backup'));
-    await until(async () => frontOf(server) !== front && (await statusOf(server)) !== undefined);
+    await until(async () => apiProcessOf(server) !== apiProcess && (await statusOf(server)) !== undefined);
     assert.match(server.logged(), /the API process restarts, because its sandbox.*"setting":"backup"/);
     const restarted = Date.now();
     await run(server, 'account', 'create-access-key', '000000000000');

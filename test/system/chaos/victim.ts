@@ -11,7 +11,7 @@ import { kill, type Part, partsOf, survivors } from './processes.ts';
 export const targets = ['server', 'front', 'fast', 'slow', 'engines', 'start'] as const;
 export type Target = (typeof targets)[number];
 
-const PATIENCE_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 const START_MS = 700;
 
 export class Victim {
@@ -44,12 +44,12 @@ export class Victim {
 
   /** Resolves when it serves again. Rejects when that takes too long. */
   async healthy(): Promise<void> {
-    for (const deadline = performance.now() + PATIENCE_MS; performance.now() < deadline; await sleep(20)) {
+    for (const deadline = performance.now() + TIMEOUT_MS; performance.now() < deadline; await sleep(20)) {
       const response = await fetch(`${this.#server.endpoint}/healthz`).catch(() => undefined);
       await response?.body?.cancel();
       if (response?.status === 200) return;
     }
-    throw new Error(`not healthy again in ${PATIENCE_MS} ms`);
+    throw new Error(`not healthy again in ${TIMEOUT_MS} ms`);
   }
 
   /** No child outlives the server, which is started again at once. */
@@ -59,7 +59,7 @@ export class Victim {
     const listen = new URL(this.#server.endpoint).host;
     if (twice) await this.#startAndKill(listen);
     this.#server = await startServer({ data: this.data, listen });
-    const left = await survivors(children, PATIENCE_MS);
+    const left = await survivors(children, TIMEOUT_MS);
     if (left.length > 0) throw new Error(`children outlive a killed server: ${left.join(', ')}`);
   }
 

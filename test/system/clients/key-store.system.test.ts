@@ -32,7 +32,7 @@ import { runPythonSuite } from './python-suite.ts';
 // Subjects: test/system/clients/key_store_life.py
 await requirePrograms('python-clients');
 
-const FRONT = 'server/api-process/main';
+const API_PROCESS = 'server/api-process/main';
 const given = (n: number): string => `kmsuser-password-${n}`;
 
 let folder = '';
@@ -130,7 +130,7 @@ test('the SDK for JavaScript reconnects a store with a new password and uses its
 });
 
 test('a store is reconnected after the front is killed', async () => {
-  killProcesses(server.pid, FRONT);
+  killProcesses(server.pid, API_PROCESS);
   await waitFor('the next front', decryptsNow);
 });
 
@@ -139,7 +139,7 @@ test('killing the front at any point of a connect or disconnect loses nothing', 
     if ((await show()).ConnectionState === 'CONNECTED')
       await kms.send(new DisconnectCustomKeyStoreCommand({ CustomKeyStoreId: store }));
     await wait(pause);
-    await killFront();
+    await killApiProcess();
     await reaches('DISCONNECTED');
     await setPassword(given(n + 2));
     await kms.send(
@@ -147,17 +147,17 @@ test('killing the front at any point of a connect or disconnect loses nothing', 
     );
     await kms.send(new ConnectCustomKeyStoreCommand({ CustomKeyStoreId: store }));
     await wait(pause);
-    await killFront();
+    await killApiProcess();
     await reaches('CONNECTED');
     await decrypts();
   }
 });
 
-async function killFront(): Promise<void> {
-  const before = processesOf(server.pid, FRONT);
-  killProcesses(server.pid, FRONT);
+async function killApiProcess(): Promise<void> {
+  const before = processesOf(server.pid, API_PROCESS);
+  killProcesses(server.pid, API_PROCESS);
   await waitFor('another front', async () => {
-    const now = processesOf(server.pid, FRONT);
+    const now = processesOf(server.pid, API_PROCESS);
     if (now.length === 0 || now.some((pid) => before.includes(pid))) return undefined;
     return (await fetch(`${server.endpoint}/healthz`).catch(() => undefined))?.ok || undefined;
   });

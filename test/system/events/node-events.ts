@@ -27,7 +27,7 @@ const clientsOf = ({ clients, nodes }: Site, chosen: readonly SiteNode[]) =>
 /** The next leader is not awaited, since calls do not need one. */
 export const killNode = underLoad<Site>(async (site, load) => {
   const node = await site.leader();
-  node.signalFront('SIGKILL');
+  node.signalApiProcess('SIGKILL');
   await node.server.kill();
   await load.progress(clientsOf(site, others(site, node)));
   await node.start();
@@ -38,7 +38,7 @@ export const freezeLeader = underLoad<Site>(async (site, load) => {
   const node = await site.leader();
   const signal = (name: NodeJS.Signals) => {
     process.kill(node.server.pid, name);
-    node.signalFront(name);
+    node.signalApiProcess(name);
   };
   signal('SIGSTOP');
   try {
@@ -57,7 +57,7 @@ export const cutOffNode = underLoad<Site>(async (site, load) => {
     assert.equal(await node.probe('/livez'), 200);
     await load.progress(clientsOf(site, others(site, node)));
   } finally {
-    node.link.mend();
+    node.link.repair();
   }
   await untilReady(site);
 });
@@ -67,7 +67,7 @@ export const restartDatabase = underLoad<Site>(async (site) => {
   const logged = node.server.logged().length;
   await site.primary().stop('immediate');
   try {
-    node.signalFront('SIGKILL');
+    node.signalApiProcess('SIGKILL');
     await until('the API process waits', () =>
       node.server.logged().includes('waits for the database', logged),
     );
@@ -137,7 +137,7 @@ export const loseAnswers = underLoad<Site>(async (site, load) => {
 export const moveClock = underLoad<Site>(async (site, load) => {
   const node = await site.leader();
   for (const status of [503, 200, 503, 200]) {
-    node.signalFront('SIGUSR2');
+    node.signalApiProcess('SIGUSR2');
     await untilProbe(node, '/readyz', status);
   }
   await load.progress();

@@ -169,7 +169,7 @@ export const stayOffForWeekend = underLoad<Machine>(async (machine) => {
   await node.start([], node.data, import.meta.resolve('./weekend.ts'));
   await until('deletions pause', async () => (await statusOf(machine)).Jobs.Clock !== 'trusted');
   assert.ok((await statusOf(machine)).Problems.every(({ Kind }) => Kind !== 'ClockJumped'));
-  node.signalFront('SIGUSR2');
+  node.signalApiProcess('SIGUSR2');
   await until('deletions resume', async () => (await statusOf(machine)).Jobs.Clock === 'trusted');
   // The clients of the later events need the real time.
   await node.stop();
@@ -184,7 +184,7 @@ export const moveClock = underLoad<Machine>(async (machine) => {
   // Unlike the SDKs, the client of IAM never adopts the server's time.
   const answer = async () => `${await client?.iam('ListUsers', {}).then(() => 'accepted', String)}`;
   for (const expected of [/expired/, /accepted/, /not yet current/, /accepted/]) {
-    node.signalFront('SIGUSR2');
+    node.signalApiProcess('SIGUSR2');
     await until(`a signature is ${expected.source}`, async () => expected.test(await answer()));
     if (expected.test('expired'))
       await until('deletions pause', async () => (await statusOf(machine)).Jobs.Clock !== 'trusted');

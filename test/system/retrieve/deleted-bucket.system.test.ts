@@ -7,7 +7,7 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { statedHeaders } from '../../../src/base/aws/migration.ts';
+import { sourceHeaders } from '../../../src/base/aws/migration.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { callApproved, callOperator } from '../../../src/cli/client/operator-client.ts';
 import { eventsOf } from '../../server/operator/custodians/tenant.ts';
@@ -61,9 +61,9 @@ await s3.completeMultipartUpload({ ...upload, MultipartUpload: { Parts: [{ PartN
 await put(Bucket, 'moved', 'under a former key', under(formerKey));
 await put(Bucket, 'moved', 'under the default key');
 await stating({
-  [statedHeaders.source]: 'aws',
-  [statedHeaders.version]: 'v1',
-  [statedHeaders.date]: '2020-01-02T03:04:05Z',
+  [sourceHeaders.source]: 'aws',
+  [sourceHeaders.version]: 'v1',
+  [sourceHeaders.date]: '2020-01-02T03:04:05Z',
 }).putObject({ Bucket, Key: 'migrated', Body: 'from AWS' });
 
 const contextOf = (context: object) => Buffer.from(JSON.stringify(context)).toString('base64');
@@ -268,11 +268,11 @@ test('no write omits its source unless the operator has recorded a retrieval for
   const recorded = { ...wholeBucket, Path: 'denied', ToBucket: 'second' };
   const { Token } = await callOperator(data, 'RetrieveObjects', recorded);
   const headersOf = (token: string) => ({
-    [statedHeaders.retrieval]: token,
-    [statedHeaders.history]: contextOf({ earlier: [] }),
+    [sourceHeaders.retrieval]: token,
+    [sourceHeaders.history]: contextOf({ earlier: [] }),
   });
   const writing = (token: string) =>
-    stating({ ...headersOf(token), [statedHeaders.version]: 'v1', [statedHeaders.date]: at });
+    stating({ ...headersOf(token), [sourceHeaders.version]: 'v1', [sourceHeaders.date]: at });
   const object = { Bucket: 'second', Key: 'denied' };
   const refusal = { name: 'AccessDenied' };
   // An upload in parts is checked at its start, because any writer could complete it.
@@ -291,10 +291,10 @@ test('no write omits its source unless the operator has recorded a retrieval for
 test('the token of a retrieval cannot delete an object that it covers', async () => {
   const { Token } = await callOperator(data, 'RetrieveObjects', wholeBucket);
   const retriever = stating({
-    [statedHeaders.retrieval]: Token,
-    [statedHeaders.history]: contextOf({ earlier: [] }),
-    [statedHeaders.version]: 'v1',
-    [statedHeaders.date]: at,
+    [sourceHeaders.retrieval]: Token,
+    [sourceHeaders.history]: contextOf({ earlier: [] }),
+    [sourceHeaders.version]: 'v1',
+    [sourceHeaders.date]: at,
   });
   const object = { Bucket: 'plain', Key: 'retrieved' };
   await retriever.putObject({ ...object, Body: 'x' });
@@ -308,10 +308,10 @@ test('the log links a copy to the bucket that it was in, also if that is deleted
   const recorded = { ...wholeBucket, Bucket: 'gone', ToBucket: 'second' };
   const { Token } = await callOperator(data, 'RetrieveObjects', recorded);
   await stating({
-    [statedHeaders.retrieval]: Token,
-    [statedHeaders.history]: contextOf({ earlier: [] }),
-    [statedHeaders.version]: 'v1',
-    [statedHeaders.date]: at,
+    [sourceHeaders.retrieval]: Token,
+    [sourceHeaders.history]: contextOf({ earlier: [] }),
+    [sourceHeaders.version]: 'v1',
+    [sourceHeaders.date]: at,
   }).putObject({ Bucket: 'second', Key: 'orphan' });
   assert.ok(JSON.stringify(await eventsOf(data)).includes('arn:aws:s3:::gone/orphan'));
 });
@@ -319,7 +319,7 @@ test('the log links a copy to the bucket that it was in, also if that is deleted
 test('a policy cannot test the token, because its author could then guess it', async () => {
   const recorded = { ...wholeBucket, Bucket: 'gone', ToBucket: 'second' };
   const { Token } = await callOperator(data, 'RetrieveObjects', recorded);
-  const Condition = { StringLike: { [`s3:${statedHeaders.retrieval}`]: `${Token[0]}*` } };
+  const Condition = { StringLike: { [`s3:${sourceHeaders.retrieval}`]: `${Token[0]}*` } };
   const deny = {
     Effect: 'Deny',
     Principal: '*',
@@ -329,8 +329,8 @@ test('a policy cannot test the token, because its author could then guess it', a
   };
   await s3.putBucketPolicy({ Bucket: 'second', Policy: policyOf(deny) });
   await stating({
-    [statedHeaders.retrieval]: Token,
-    [statedHeaders.history]: contextOf({ earlier: [] }),
+    [sourceHeaders.retrieval]: Token,
+    [sourceHeaders.history]: contextOf({ earlier: [] }),
   }).createMultipartUpload({ Bucket: 'second', Key: 'any' });
 });
 

@@ -8,14 +8,14 @@ import { allProblems } from '../../../src/server/operator/subsystems.ts';
 import { eventually } from './clock.ts';
 import type { Site } from './site.ts';
 
-interface Remedy {
+interface Remediation {
   /** The words of the alert's advice that `apply` follows. */
   readonly advice: string;
   hasCause(site: Site): boolean;
   apply(site: Site): Promise<unknown> | undefined;
 }
 
-const REMEDIES: Readonly<Record<string, Remedy>> = {
+const REMEDIATIONS: Readonly<Record<string, Remediation>> = {
   ReviewsOverdue: {
     advice: 'lockholm custodians review',
     // Cho reviews nothing until she is reminded.
@@ -54,7 +54,7 @@ export async function attendToAlerts(site: Site): Promise<void> {
       const due = problems.find(({ Kind }) => {
         if (applied.has(Kind)) return false;
         const age = Date.now() - since.getOrInsert(Kind, Date.now());
-        return REMEDIES[Kind]?.hasCause(site) || age >= (DELAY_MS.get(Kind) ?? 0);
+        return REMEDIATIONS[Kind]?.hasCause(site) || age >= (DELAY_MS.get(Kind) ?? 0);
       });
       if (due === undefined)
         assert.equal(problems.map((one) => `${one.Kind} (${one.Detail})`).join(', '), '');
@@ -62,7 +62,7 @@ export async function attendToAlerts(site: Site): Promise<void> {
     });
     if (alert === undefined) return;
     const { Kind, Detail, Advice } = alert;
-    const remedy = REMEDIES[Kind];
+    const remedy = REMEDIATIONS[Kind];
     assert.ok(remedy?.hasCause(site), `the alert ${Kind} fired, although no person was needed: ${Detail}`);
     assert.ok(remedy && Advice.includes(remedy.advice), `the alert ${Kind} names another step: ${Advice}`);
     await remedy.apply(site);

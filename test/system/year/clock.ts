@@ -70,7 +70,7 @@ async function becomesIdle(ms: number): Promise<boolean> {
   return true;
 }
 
-const PATIENCE_MS = 180_000;
+const TIMEOUT_MS = 180_000;
 
 /** On a busy machine some process always waits for a core, so this gives up after a while. */
 export async function awaitIdle(): Promise<void> {
@@ -92,7 +92,7 @@ export async function eventually<T>(what: string, attempt: () => Promise<T> | T)
     try {
       return await attempt();
     } catch (cause) {
-      if (realTime() - began > PATIENCE_MS) throw new Error(`${what}: ${messageOf(cause)}`, { cause });
+      if (realTime() - began > TIMEOUT_MS) throw new Error(`${what}: ${messageOf(cause)}`, { cause });
     }
     await sleep(50);
     if (await becomesIdle(3000)) advance(1);

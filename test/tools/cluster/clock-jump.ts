@@ -2,7 +2,7 @@
  * Preloaded into the supervisor. Each SIGUSR2 then moves the front's clock: two days ahead, right, two days
  * behind, right.
  */
-import { preloadIntoFront } from '../../support/preload.ts';
+import { preloadIntoApiProcess } from '../../support/preload.ts';
 
-preloadIntoFront(`const { now } = Date; let turn = 0; process.on('SIGUSR2', () => turn++);
+preloadIntoApiProcess(`const { now } = Date; let turn = 0; process.on('SIGUSR2', () => turn++);
   Date.now = () => now() + [0, 2, 0, -2][turn % 4] * 86_400_000;`);

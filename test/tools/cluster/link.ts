@@ -31,7 +31,7 @@ export class Link {
     this.#held ??= [];
   }
 
-  mend(): void {
+  repair(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
     for (const deliver of held) deliver();

@@ -56,7 +56,7 @@ export class SiteServer {
     await this.#server?.stop();
   }
 
-  signalFront(signal: NodeJS.Signals): void {
+  signalApiProcess(signal: NodeJS.Signals): void {
     for (const pid of processesOf(this.server.pid, 'server/api-process/main')) process.kill(pid, signal);
   }
 

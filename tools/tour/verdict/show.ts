@@ -1,7 +1,7 @@
 /** Prints what the orders obtained, the comparison of the ways, and the conclusion. */
 
 import { type CompareEncryptionResponse, wayIdValues } from '../../../src/base/aws/shapes/lockholm.ts';
-import { wayNames } from '../../../src/server/custody/simulate/encryption-option-text.ts';
+import { optionNames } from '../../../src/server/custody/simulate/encryption-option-text.ts';
 import { ways } from '../../../src/server/custody/simulate/encryption-options.ts';
 import { line, paragraph, table } from '../common/screen.ts';
 import type { Result } from './check.ts';
@@ -16,7 +16,7 @@ export function showObtained(results: readonly Result[]): void {
         const number = String(wayIdValues.indexOf(arrangement.way) + 1);
         return [
           number,
-          wayNames[arrangement.way],
+          optionNames[arrangement.way],
           word(obtained.material),
           word(obtained.use),
           howOf(result),

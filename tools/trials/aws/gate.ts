@@ -18,7 +18,7 @@ import aws4 from 'aws4';
 import { errorName } from '../../../src/custody/aws/collect/recording.ts';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../../src/server/operator/tls/local-authority.ts';
-import { type AwsRequest, judgeRequest, type OwnContent } from './reads.ts';
+import { type AwsRequest, evaluateRequest, type OwnContent } from './reads.ts';
 
 export interface Upstream {
   credentials(): Promise<Parameters<typeof aws4.sign>[1]>;
@@ -88,7 +88,7 @@ export async function startGate(folder: string, maxRequests: number, upstream: U
     const url = new URL(`https://${headers.host}${incoming.url}`);
     const target = headers['x-amz-target']?.toString();
     const request = { service, region, method, url, target, body: await buffer(incoming) };
-    const { call, isAllowed } = judgeRequest(request, own);
+    const { call, isAllowed } = evaluateRequest(request, own);
     const refuse = (reason: string) => refused.add(reason) && REFUSAL;
     if (!AWS_HOST.test(url.hostname)) return refuse(`${call}, to a host outside AWS`);
     if (!isAllowed) return refuse(call);

@@ -46,7 +46,7 @@ const READS = new Set([
 /** In these APIs, the method says whether a request reads. In the others, even a GET can write. */
 const REST_SERVICES = ['backup', 'eks', 'elasticfilesystem', 'es', 'lambda', 's3'];
 
-export function judgeRequest(request: AwsRequest, own?: OwnContent): Verdict {
+export function evaluateRequest(request: AwsRequest, own?: OwnContent): Verdict {
   const { service, method, url, target, body } = request;
   const names = [
     ...(target === undefined ? [] : [target.slice(target.lastIndexOf('.') + 1)]),
@@ -55,7 +55,8 @@ export function judgeRequest(request: AwsRequest, own?: OwnContent): Verdict {
   ];
   if (REST_SERVICES.includes(service)) {
     const isRead = ['GET', 'HEAD'].includes(method) && names.length === 0 && body.length === 0;
-    const { call, isAllowed } = service === 's3' ? judgeS3(request, own) : { call: method, isAllowed: true };
+    const { call, isAllowed } =
+      service === 's3' ? evaluateS3(request, own) : { call: method, isAllowed: true };
     return { call: `${service}:${call}`, isAllowed: isRead && isAllowed };
   }
   const [name = ''] = names;
@@ -65,7 +66,7 @@ export function judgeRequest(request: AwsRequest, own?: OwnContent): Verdict {
   return { call, isAllowed: READS.has(call) || (call === 'kms:Decrypt' && isOwnCiphertext(body, own)) };
 }
 
-function judgeS3({ region, method, url }: AwsRequest, own?: OwnContent): Verdict {
+function evaluateS3({ region, method, url }: AwsRequest, own?: OwnContent): Verdict {
   const { hostname, pathname, searchParams } = url;
   const end = hostname.lastIndexOf(`s3.${region}.`);
   if (end < 0) return { call: `${method} account`, isAllowed: hostname.includes(`.s3-control.${region}.`) };

@@ -30,7 +30,7 @@ import {
 import {
   callOperator,
   OperatorFailure,
-  reportsHold,
+  reportsRecoveryMode,
   sealedHint,
   unreadyReason,
 } from '../../client/operator-client.ts';
@@ -99,7 +99,7 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   const deadline = performance.now() + seconds * 1000;
   const attempt = async () => {
     // In recovery mode the server's port is closed, so only its socket reports that state.
-    if (usesSocket || (isForFolder && (await reportsHold(options.data))))
+    if (usesSocket || (isForFolder && (await reportsRecoveryMode(options.data))))
       return await requireReady(options.data, deadline - performance.now());
     const { url, ca, caFile } = await findServer(
       options,

@@ -11,7 +11,11 @@ import { type Need, spawnConfined } from '../../../base/processes/confinement.ts
 import { programFile } from '../../../base/program-file.ts';
 import { prepareSocketFolder } from '../../../server/operator/socket.ts';
 import { loadSettings } from '../../../server/settings/settings.ts';
-import { frontPlan, isSandboxed, volumeHostPlan } from '../../../server/supervisor/api-process-sandbox.ts';
+import {
+  apiProcessPlan,
+  isSandboxed,
+  volumeHostPlan,
+} from '../../../server/supervisor/api-process-sandbox.ts';
 import { asUsageError, findSettingsFile } from '../../installation/settings-file.ts';
 import { createPrivateFolder } from '../../installation/user-state.ts';
 import type { ServerOptions } from '../../program/program.ts';
@@ -30,7 +34,9 @@ export async function verifyConfined({ data, config }: ServerOptions, state: str
     path,
     access: 'write',
   }));
-  const plan = isSandboxed(settings) ? volumeHostPlan(frontPlan(settings, flags.config, more)) : undefined;
+  const plan = isSandboxed(settings)
+    ? volumeHostPlan(apiProcessPlan(settings, flags.config, more))
+    : undefined;
   const given = process.argv.slice(2).filter((word) => word !== '--confined');
   // The sandbox may hide the configuration file, and the command needs only the data folder from it.
   const argv = [programFile('main'), ...given, '--config', '/dev/null', '--data', data, '--state', state];

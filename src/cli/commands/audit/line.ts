@@ -4,7 +4,7 @@
  */
 
 import { personLabel } from '../../../base/aws/person-label.ts';
-import { addressInWords } from '../../../base/aws/source-address.ts';
+import { addressText } from '../../../base/aws/source-address.ts';
 import { asWord, printable } from '../../../base/text/printable.ts';
 import type { EventSummary } from '../../../server/platform/audit/event-summary.ts';
 
@@ -17,7 +17,7 @@ export function eventLine(event: EventSummary): string {
     asWord(event.Name).padEnd(20),
     (event.ErrorCode ?? 'ok').padEnd(4),
     event.Resources.map((arn) => asWord(shortArn(arn, event.Region))).join(',') || '-',
-    `${asWord(event.Principal)} ${addressInWords(event.SourceIPAddress)}${mark === undefined ? '' : ` (${mark})`}`,
+    `${asWord(event.Principal)} ${addressText(event.SourceIPAddress)}${mark === undefined ? '' : ` (${mark})`}`,
     event.EventId,
   ];
   return parts.map(printable).join('  ');

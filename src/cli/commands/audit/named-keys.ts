@@ -15,7 +15,7 @@ import {
 } from '../../../server/custody/subjects/subject-name.ts';
 import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
 import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
-import { askServer } from '../../client/operator-client.ts';
+import { callOperatorIfRunning } from '../../client/operator-client.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { readJournal } from './journal.ts';
 
@@ -43,7 +43,7 @@ export async function namedKeys(data: string, given: string): Promise<NamedKeys>
     const { errorCode, resources } = parseEnvelope(entry);
     isBucket = errorCode === undefined && resources.some((arn) => isStoredAt(arn, name));
   }
-  const found = await askServer(data, 'FindAliases', {});
+  const found = await callOperatorIfRunning(data, 'FindAliases', {});
   for (const { Arn, KeyArn } of found?.Aliases ?? []) history.addCurrent(Arn, KeyArn);
   if (history.isKnown && isBucket)
     throw new Failure(`${name} is a bucket and an alias: write s3://${name} or alias/${name}.`);

@@ -5,7 +5,7 @@
 
 import type { Command } from 'commander';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { rulesInWords } from '../../../server/operator/custodians/descriptions.ts';
+import { rulesText } from '../../../server/operator/custodians/descriptions.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { addServerOptions } from '../../program/program.ts';
@@ -33,7 +33,7 @@ export function registerOperator(audit: Command): void {
     printLines([
       ...(Rules === null
         ? ['This server has no custodians: its staff need no approvals.']
-        : rulesInWords(Rules)),
+        : rulesText(Rules)),
       ...Actions.flatMap(actionLines),
       ...(Orders.length === 0
         ? ['', 'You have had no notice of a legal order.']

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import type { EventCount, PersonVia } from '../../../base/aws/shapes/lockholm.ts';
-import { addressInWords } from '../../../base/aws/source-address.ts';
+import { addressText } from '../../../base/aws/source-address.ts';
 import { asWord, unpadded } from '../../../base/text/printable.ts';
 import { PERSON_HELP } from '../../../server/custody/subjects/person-name.ts';
 import { SUBJECT_HELP } from '../../../server/custody/subjects/subject-name.ts';
@@ -11,7 +11,7 @@ import { summarize } from '../../../server/platform/audit/event-summary.ts';
 import { parseEvent } from '../../../verify/log/entry.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { isTenant } from '../../client/custody-connection.ts';
-import { askServer } from '../../client/operator-client.ts';
+import { callOperatorIfRunning } from '../../client/operator-client.ts';
 import { entriesOfPerson } from '../../client/person-filter.ts';
 import { addServerOptions } from '../../program/program.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -82,7 +82,7 @@ const cells = (user: User): readonly string[] => [
   asWord(user.Principal),
   user.AccessKeyId ?? '-',
   unpadded(user.AccessKeyName ?? '-'),
-  addressInWords(user.SourceIPAddress),
+  addressText(user.SourceIPAddress),
   Object.entries(user.Operations)
     .map(([name, count]) => `${name} ${count}`)
     .join(', '),
@@ -180,7 +180,7 @@ function count(calls: EventCount, users: Map<string, User>): void {
 
 /** Returns the names of access keys that have one. Without a server there are none. */
 async function keyNames(data: string): Promise<ReadonlyMap<string, string>> {
-  const listed = await askServer(data, 'ListAccessKeys', {});
+  const listed = await callOperatorIfRunning(data, 'ListAccessKeys', {});
   return new Map(
     (listed?.AccessKeys ?? []).flatMap(({ AccessKeyId, Name }) =>
       Name === undefined ? [] : [[AccessKeyId, Name]],

@@ -8,7 +8,7 @@ import { type Command, type CommandUnknownOpts, Option } from 'commander';
 import type { Proxies } from '../../../base/net/proxy.ts';
 import {
   type BackupKey,
-  type SealedPoint,
+  type SealedRecoveryPoint,
   type SealState,
   SHARES_TO_KEY_HOST,
 } from '../../../keys/seal/state.ts';
@@ -36,7 +36,7 @@ export interface BackupSettings {
   hasKeyHost(flags: Flags): boolean;
   requireSealOpens(
     flags: Flags,
-    point: SealedPoint,
+    point: SealedRecoveryPoint,
     findShares: FindShares,
   ): Promise<'opens' | 'absent' | 'closed'>;
   readonly store: StoreSettings;
@@ -145,7 +145,7 @@ export async function openCipher(
 export async function checkSeal(
   command: CommandUnknownOpts,
   settings: BackupSettings,
-  point: SealedPoint,
+  point: SealedRecoveryPoint,
 ): Promise<void> {
   if ((await settings.requireSealOpens(settingFlags(command), point, givenShares(command))) === 'closed')
     printNotice(

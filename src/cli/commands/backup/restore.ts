@@ -9,9 +9,9 @@ import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
-import type { SealedPoint } from '../../../keys/seal/state.ts';
+import type { SealedRecoveryPoint } from '../../../keys/seal/state.ts';
 import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
-import { isPulledRun } from '../../../server/backup/repository/off-site-runs.ts';
+import { isOffSiteRun } from '../../../server/backup/repository/off-site-runs.ts';
 import type { PendingRestore } from '../../../server/backup/restore/pending-restore.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { connectToStore } from '../../../server/platform/database/postgres/connect.ts';
@@ -106,7 +106,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     } = await restoreBackup({
       backup: client?.url ?? resolve(folder),
       repository,
-      isCopy: !isBucketUrl(folder) && (client !== undefined || isPulledRun(folder)),
+      isCopy: !isBucketUrl(folder) && (client !== undefined || isOffSiteRun(folder)),
       data,
       tables,
       at,
@@ -114,7 +114,9 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       database: postgres?.database,
       volumeData,
       // A repository in a bucket needs no such check, because only the right seal can decrypt it.
-      ...(client === undefined && { checkSeal: (point: SealedPoint) => checkSeal(self, settings, point) }),
+      ...(client === undefined && {
+        checkSeal: (point: SealedRecoveryPoint) => checkSeal(self, settings, point),
+      }),
       progress: (bytes) => line.show(`${readableSize(bytes)} read`),
       chosen(time, known) {
         line.end();

@@ -7,7 +7,7 @@ import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
 import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
 import { folderRepository } from '../../../server/backup/repository/folder.ts';
-import { isPulledRun, oldestTimeIn } from '../../../server/backup/repository/off-site-runs.ts';
+import { isOffSiteRun, oldestTimeIn } from '../../../server/backup/repository/off-site-runs.ts';
 import type { VerifyResult } from '../../../server/backup/verify.ts';
 import { verifyRepository, withProgress } from '../../../server/backup/verify.ts';
 import { verifyBucket, verifyCiphertext } from '../../../server/backup/verify-bucket.ts';
@@ -53,7 +53,7 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
         ? verifyBucket(bucket.client, bucket.cipher, progress)
         : verifyFolder(folder, progress);
       const { points, from, to, damage, losses, notices } = await checking.finally(() => line.end());
-      const oldest = isPulledRun(folder)
+      const oldest = isOffSiteRun(folder)
         ? await oldestTimeIn(
             bucket ? bucketRepository(bucket.client, bucket.cipher) : folderRepository(folder),
           )

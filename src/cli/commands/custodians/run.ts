@@ -16,7 +16,7 @@ import { print, printFacts, printJson, printNotice, quoteForShell } from '../../
 import { parsePath } from '../../terminal/path-argument.ts';
 import { fetchJoinCode } from '../account/join-code.ts';
 import { showPromoted } from '../backup/promote.ts';
-import { HSM_HOST_GIVEN_UP, VOLUME_HOST_GIVEN_UP } from '../machine/mark-lost.ts';
+import { HSM_HOST_MARKED_LOST, VOLUME_HOST_MARKED_LOST } from '../machine/mark-lost.ts';
 import { collectArchive } from '../orders/archive.ts';
 import { followRotation } from '../seal/rotate.ts';
 import { showChanged } from '../seal/show.ts';
@@ -55,8 +55,8 @@ const followUps: FollowUps = {
   ApproveSettings: () =>
     print('Settings that can be reloaded are in force. Restart the server for the others.'),
   ProduceOrder: ({ OrderId }, data, path) => collectArchive(data, OrderId, path),
-  GiveUpHsmHost: () => print(HSM_HOST_GIVEN_UP),
-  GiveUpVolumeHost: () => print(VOLUME_HOST_GIVEN_UP),
+  GiveUpHsmHost: () => print(HSM_HOST_MARKED_LOST),
+  GiveUpVolumeHost: () => print(VOLUME_HOST_MARKED_LOST),
   PromoteServer: (promoted, data) => showPromoted(promoted, data),
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import { rulesInWords, settingsInWords } from '../../../server/operator/custodians/descriptions.ts';
+import { rulesText, settingsText } from '../../../server/operator/custodians/descriptions.ts';
 import { needsReview } from '../../../server/platform/service/custodians/actions.ts';
 import { fetchCustodians } from '../../client/approval-request.ts';
 import { addServerOptions } from '../../program/program.ts';
@@ -21,8 +21,8 @@ export function registerShow(custodians: Command): void {
       ['Server', found.server],
       ['Log', found.log],
       ['Since', isoTime(found.established)],
-      ['Rules', ...rulesInWords(found.rules)],
-      ['Settings', ...settingsInWords(found.settings)],
+      ['Rules', ...rulesText(found.rules)],
+      ['Settings', ...settingsText(found.settings)],
       [
         'Actions',
         `${found.actions.length} approved, ${found.actions.filter(needsReview).length} awaiting review`,

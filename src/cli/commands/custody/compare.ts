@@ -6,7 +6,7 @@
 import type { Command } from 'commander';
 import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { firstConcern, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
-import { isUndeclared, setUpWords } from '../../../custody/set-up-text.ts';
+import { isUndeclared, setUpText } from '../../../custody/set-up-text.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { withTarget } from '../../client/command-line.ts';
 import { type CustodyOptions, callCustody, isTenant } from '../../client/custody-connection.ts';
@@ -33,7 +33,7 @@ export function registerCompare(custody: Command): void {
       ...found.Warnings.flatMap((warning) => [...paragraph(`WARNING: ${warning}`, width), '']),
       `Who can read the data of account ${found.Account} without your cooperation?`,
       ...(isTenant(options) ? [] : ['This is the first account. For another one, use its --profile.']),
-      ...(isUndeclared(found.SetUp) ? [] : paragraph(setUpWords(found.SetUp), width)),
+      ...(isUndeclared(found.SetUp) ? [] : paragraph(setUpText(found.SetUp), width)),
       '',
       ...splitTable(comparisonRows(found), 2, width).flatMap((table) => [...textTable(table, width), '']),
       ...paragraph(found.Conclusion, width),

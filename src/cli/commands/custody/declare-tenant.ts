@@ -7,7 +7,7 @@ import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import type { TaskOptions } from '../../client/task.ts';
-import { type Answers, answered, lawsIn } from '../../setup/declared-answers.ts';
+import { type Answers, answered, jurisdictionsIn } from '../../setup/declared-answers.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
@@ -23,7 +23,7 @@ const FOR_TENANTS: readonly (keyof Answers)[] = ['law', 'provider', 'providerLaw
  */
 export function providerIn({ provider, providerLaw }: Pick<Answers, 'provider' | 'providerLaw'>) {
   const Provider = String(provider ?? '').trim();
-  const Laws = lawsIn(String(providerLaw ?? ''));
+  const Laws = jurisdictionsIn(String(providerLaw ?? ''));
   if (Laws.length > 0 && ['', OWN_HARDWARE].includes(Provider))
     throw new Failure('--provider-law needs --provider with a name.', EXIT_USAGE);
   return Provider === '' ? undefined : { Provider, Laws };
@@ -40,7 +40,7 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
   const provider = providerIn(options);
   const machine = provider && (await findMachine(api, options.machine));
   const isAsking = answered(options).length === 0 && on.input.isTTY && !options.json;
-  const Laws = lawsIn(
+  const Laws = jurisdictionsIn(
     isAsking ? await ask('Which jurisdiction are you subject to? For example DE, or US,DE: ', '', on) : laws,
   );
   const account =

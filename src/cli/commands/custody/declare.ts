@@ -18,7 +18,7 @@ import { loadSettings } from '../../../server/settings/settings.ts';
 import { writtenRows } from '../../../server/settings/table.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { isTenant } from '../../client/custody-connection.ts';
-import { askServer, OperatorFailure } from '../../client/operator-client.ts';
+import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import {
   asUsageError,
@@ -34,7 +34,7 @@ import {
   companiesOn,
   declareAnswers,
   IN_MACHINE,
-  lawsOf,
+  jurisdictionsOf,
   listOf,
   partiesOn,
 } from '../../setup/declared-answers.ts';
@@ -202,7 +202,7 @@ const ownAccounts = ({ facts }: Pick<DeclarationsFile, 'facts'>): readonly strin
  * server's working directory may differ from this command's.
  */
 async function settingsFileOf(data: string): Promise<string> {
-  const running = await askServer(data, 'GetStatus', {});
+  const running = await callOperatorIfRunning(data, 'GetStatus', {});
   if (running === undefined) return resolve(DEFAULT_FILE);
   if (running.SettingsFile === undefined)
     throw new Failure(
@@ -237,7 +237,7 @@ function isSettingsFile(config: string): boolean {
 async function applyToServer(path: string, data: string): Promise<string | undefined> {
   const config = `--config ${quoteForShell(path)}`;
   try {
-    const reloaded = await askServer(data, 'ReloadSettings', {});
+    const reloaded = await callOperatorIfRunning(data, 'ReloadSettings', {});
     if (reloaded === undefined)
       return `They are not in force yet: no server answers on ${data}. Start it with ${config}, or run: lockholm admin reload --data FOLDER ${config}`;
     if (await isSameFile(path, reloaded.SettingsFile)) return undefined;
@@ -262,7 +262,7 @@ async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: T
   );
   const law = await question(
     'Which jurisdiction are you subject to? For example DE, or US,DE',
-    lawsOf(OPERATOR, facts),
+    jurisdictionsOf(OPERATOR, facts),
   );
   const companies = companiesOn({ facts, host });
   const isOwn = companies.length === 0 && partiesOn('provider', { facts, host }).length > 0;
@@ -274,7 +274,7 @@ async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: T
   const providerLaw =
     company === OWN_HARDWARE
       ? ''
-      : await question(`Which jurisdiction is ${company} subject to?`, lawsOf(company, facts));
+      : await question(`Which jurisdiction is ${company} subject to?`, jurisdictionsOf(company, facts));
   const root = await question(
     'Who administers the machine? Names, separated by commas',
     partiesOn('root', { facts, host }),

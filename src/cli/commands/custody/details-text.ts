@@ -5,7 +5,7 @@
 import { printable } from '../../../base/text/printable.ts';
 import { questions } from '../../../custody/evaluate-facts.ts';
 import type { LineageReport, SubjectReport } from '../../../server/custody/model/report.ts';
-import { exposureLines, origins, verdictWords } from '../../../server/custody/report/text.ts';
+import { exposureLines, origins, verdictText } from '../../../server/custody/report/text.ts';
 import { textTable, wrapText } from '../../terminal/text-layout.ts';
 import { answersText } from './subject-text.ts';
 
@@ -26,7 +26,7 @@ export const questionsText = ({ rows, answers }: SubjectReport, width: number): 
   ...textTable(
     [
       HEAD,
-      ...rows.map(({ actor, cells }) => [actor.id, ...questions.map((each) => verdictWords(each, cells))]),
+      ...rows.map(({ actor, cells }) => [actor.id, ...questions.map((each) => verdictText(each, cells))]),
     ],
     width,
   ),

@@ -1,7 +1,7 @@
 /** Formats the access paths behind an answer of `lockholm custody ask --why`. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ExplainCustodyResponse, Path } from '../../../base/aws/shapes/lockholm.ts';
-import { joinWords, partyWords } from '../../../server/custody/text/party-names.ts';
+import { joinWords, partyText } from '../../../server/custody/text/party-names.ts';
 import { stepLines } from '../../../server/custody/text/proof-steps.ts';
 
 /** Returns the line that answers the question chosen with `--question`. `asked` is the question's label. */
@@ -20,6 +20,6 @@ const blocksOf = (paths: readonly Path[]): readonly Block[] =>
   paths.length === 0
     ? [['Nobody on record can do this.']]
     : paths.map(({ Others, Steps }) => [
-        Others.length === 0 ? 'Alone:' : `Only with help from ${joinWords(Others.map(partyWords))}:`,
+        Others.length === 0 ? 'Alone:' : `Only with help from ${joinWords(Others.map(partyText))}:`,
         ...stepLines(Steps),
       ]);

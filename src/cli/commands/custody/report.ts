@@ -18,7 +18,7 @@ import {
 } from '../../../server/custody/rate/fail-if.ts';
 import {
   assumptionNotes,
-  summaryWords,
+  summaryText,
   withDistinctAliases,
   worstParty,
 } from '../../../server/custody/report/overview.ts';
@@ -92,7 +92,7 @@ export async function printSummary(options: CustodyOptions, subject: string, tar
   if (found === undefined) throw new Failure(omitted[0]?.reason ?? `${subject} is not in the report.`);
   const command = commandLine(target, 'custody', 'report', found.aliases[0] ?? found.name);
   if (isHostingAssumed(unknown, host)) return print(printable(`To see who can access it: ${command}`));
-  print(printable(`${summaryWords(found)} More: ${command}`));
+  print(printable(`${summaryText(found)} More: ${command}`));
   // The summary omits the parties without access, so only an "Only through" answer needs the caveats.
   if (found.answers.some(({ isMain, level }) => isMain && level === 'only-through'))
     for (const caveat of assumptionNotes([found])) print(printable(caveat));

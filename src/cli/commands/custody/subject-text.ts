@@ -5,7 +5,7 @@ import { parseInstruction } from '../../../base/text/next-step.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { RatedParty, SubjectReport } from '../../../server/custody/model/report.ts';
 import { askHint, shownAnswers } from '../../../server/custody/report/overview.ts';
-import { aboutWords, shortName } from '../../../server/custody/report/text.ts';
+import { aboutText, shortName } from '../../../server/custody/report/text.ts';
 import { type Target, withTarget } from '../../client/command-line.ts';
 import { paragraph, textTable, wrapText } from '../../terminal/text-layout.ts';
 
@@ -24,7 +24,7 @@ export const subjectText = (
   target: Target,
   names = shortName(subject),
 ): readonly string[] => [
-  ...wrapText(`${printable(names)}: ${aboutWords(subject).join(', ')}`, width),
+  ...wrapText(`${printable(names)}: ${aboutText(subject).join(', ')}`, width),
   ...wrapText('Who can read it without your cooperation?', width),
   '',
   ...answersText(shownAnswers(subject), width),

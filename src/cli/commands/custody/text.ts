@@ -4,14 +4,14 @@ import { witnessSentence } from '../../../server/custody/model/checkpoint.ts';
 import type { Report } from '../../../server/custody/model/report.ts';
 import { crosswalk } from '../../../server/custody/report/common-claims.ts';
 import { legend, notices, receivers, validity } from '../../../server/custody/report/footer.ts';
-import { COST_TITLE, groupAlike } from '../../../server/custody/report/overview.ts';
+import { COST_TITLE, groupIdentical } from '../../../server/custody/report/overview.ts';
 import {
   arrangementLabel,
-  assumedWords,
-  before,
+  assumedText,
+  formerDeclarationLines,
   HOW_TO_DECLARE,
   shortName,
-  supposition,
+  simulation,
   UNDECLARED,
   undeclared,
 } from '../../../server/custody/report/text.ts';
@@ -48,9 +48,10 @@ function answerLines(report: Report, columns: number, target: Target): readonly 
   const { subjects, omitted } = report;
   const [only, ...others] = subjects;
   return [
-    ...[...report.warnings.map((warning) => `WARNING: ${warning}`), ...supposition(report)].flatMap(
-      (line) => [...paragraph(line, width), ''],
-    ),
+    ...[...report.warnings.map((warning) => `WARNING: ${warning}`), ...simulation(report)].flatMap((line) => [
+      ...paragraph(line, width),
+      '',
+    ]),
     ...(report.theft ? theftText(report.theft, width, target) : []),
     ...(only === undefined ? ['There is no key, no bucket and no HSM cluster yet.', ''] : []),
     ...(others.length > 0 ? overviewText(subjects, width) : []),
@@ -65,7 +66,7 @@ function answerLines(report: Report, columns: number, target: Target): readonly 
 
 const ending = (report: Report, width: number, target: Target): readonly string[] =>
   [
-    ...assumedWords(report, Boolean(target.profile || target.endpointUrl)),
+    ...assumedText(report, Boolean(target.profile || target.endpointUrl)),
     ...(report.validAt.checkpoint?.witnesses.length ? [witnessSentence(report.validAt)] : []),
     `As of ${report.validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
     report.subjects.length > 1
@@ -77,7 +78,7 @@ function details(report: Report, width: number, target: Target): readonly string
   const { subjects, declared, unknown, cost } = report;
   const also = (title: string, lines: readonly string[]) => section(title, lines, width);
   return [
-    ...groupAlike(subjects).flatMap((same) => {
+    ...groupIdentical(subjects).flatMap((same) => {
       const [first] = same;
       if (first === undefined) return [];
       const answers =
@@ -110,7 +111,7 @@ function details(report: Report, width: number, target: Target): readonly string
       'Declared',
       declared.map(({ fact, by, at }) => `${fact}, by ${by}, ${at}`),
     ),
-    ...also('Former declarations', before(report)),
+    ...also('Former declarations', formerDeclarationLines(report)),
     ...also(UNDECLARED, unknown.length === 0 ? [] : [...undeclared(report), HOW_TO_DECLARE]),
     ...also('Received plaintext or data keys', receivers(report)),
     ...wrapText(validity(report), width),

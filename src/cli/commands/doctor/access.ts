@@ -22,7 +22,7 @@ import { filesBeside } from '../../installation/layout.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import {
   type Check,
-  type Checkup,
+  type DoctorContext,
   fault,
   NEEDS_SERVER,
   note,
@@ -53,35 +53,35 @@ const credentials: Check = async ({ settings: { data, recoveryFolder } }) => {
   );
 };
 
-const tls: Check = (checkup) => {
-  const { settings, status, set } = checkup;
+const tls: Check = (doctorContext) => {
+  const { settings, status, set } = doctorContext;
   const isPlain =
     (settings.tls === 'off' && settings.tlsCert === null) || status?.Endpoint.startsWith('http:');
-  if (!isPlain) return checkExpiry(checkup);
-  const mend =
+  if (!isPlain) return checkExpiry(doctorContext);
+  const fix =
     settings.store === null && settings.tlsCert === null
       ? set('tls=auto')
       : set('tls-cert=FILE', 'tls-key=FILE');
   return settings.trustedProxies.length > 0
-    ? note('The server uses plain HTTP. Make sure that only your proxy reaches it.', mend)
-    : problem('Clients use plain HTTP.', mend);
+    ? note('The server uses plain HTTP. Make sure that only your proxy reaches it.', fix)
+    : problem('Clients use plain HTTP.', fix);
 };
 
 /**
  * Checks that the TLS certificate is not about to expire. With `tls: auto` it checks the CA instead, because
  * the server renews its own certificate.
  */
-function checkExpiry({ settings: { tlsCert, data }, command, set }: Checkup) {
+function checkExpiry({ settings: { tlsCert, data }, command, set }: DoctorContext) {
   const path = tlsCert ?? authorityPath(data);
   if (tlsCert === null && !existsSync(path)) return skipped(`The CA certificate ${path} does not exist yet.`);
   const validity = new Validity(readFileSync(path, 'utf8'), tlsCert === null ? 'authorities' : 'servers');
   const reason = validity.problem(Date.now()) ?? validity.warning(Date.now());
-  const mend = tlsCert === null ? command('admin', 'reload') : set('tls-cert=NEW-FILE', 'tls-key=NEW-FILE');
-  return passUnless(reason !== undefined && fault(`Renew ${path}: ${reason}.`, mend));
+  const fix = tlsCert === null ? command('admin', 'reload') : set('tls-cert=NEW-FILE', 'tls-key=NEW-FILE');
+  return passUnless(reason !== undefined && fault(`Renew ${path}: ${reason}.`, fix));
 }
 
-const signIn: Check = (checkup) => {
-  const { settings, set } = checkup;
+const signIn: Check = (doctorContext) => {
+  const { settings, set } = doctorContext;
   const { signIn: issuer, signInCa, webIdentityIssuers } = settings;
   if (issuer === null) return skipped('Single sign-on is not configured.');
   const ca = signInCa === null ? undefined : new X509Certificate(Buffer.from(signInCa, 'base64'));
@@ -89,8 +89,8 @@ const signIn: Check = (checkup) => {
   const reason = validity?.problem(Date.now()) ?? validity?.warning(Date.now());
   const others = webIdentityIssuers.filter((each) => providerName(each) !== providerName(issuer));
   return passUnless(
-    checkAccount(checkup, issuer),
-    checkProviderConnection(checkup),
+    checkAccount(doctorContext, issuer),
+    checkProviderConnection(doctorContext),
     reason !== undefined &&
       fault(`Renew sign-in-ca, or no one can sign in: ${reason}.`, set('sign-in-ca=NEW-DER-IN-BASE64')),
     others.length < webIdentityIssuers.length &&
@@ -105,8 +105,8 @@ const signIn: Check = (checkup) => {
  * Checks that the account still has the identity provider and the roles for SSO. Its administrators can
  * delete them.
  */
-function checkAccount(checkup: Checkup, issuer: string) {
-  const { settings, status, file, command } = checkup;
+function checkAccount(doctorContext: DoctorContext, issuer: string) {
+  const { settings, status, file, command } = doctorContext;
   const { signInClient, signInAccount } = settings;
   const folder = file === undefined || filesBeside(file).isSystem ? [] : ['--folder', dirname(file)];
   const flags = ['--sign-in', issuer, '--sign-in-client', signInClient ?? '', ...folder];
@@ -173,9 +173,9 @@ const anonymous: Check = ({ settings, status, command, set }) =>
       ),
   );
 
-const dev: Check = (checkup) => {
-  const access = checkup.status?.Access;
-  if (checkup.settings.dev || access?.Dev)
+const dev: Check = (doctorContext) => {
+  const access = doctorContext.status?.Access;
+  if (doctorContext.settings.dev || access?.Dev)
     return problem(
       'This server was created with --dev, which checks no signature. Set up a new one.',
       'lockholm init',
@@ -187,8 +187,8 @@ const dev: Check = (checkup) => {
 const SOCKETS_ABI = 9;
 const SANDBOX_PAGE = `less ${quoteForShell(join(programFolder, '..', 'docs/deployment/sandbox.md'))}`;
 
-const sandbox: Check = (checkup) => {
-  const { settings, status, manager, command, set } = checkup;
+const sandbox: Check = (doctorContext) => {
+  const { settings, status, manager, command, set } = doctorContext;
   const found = status?.Sandbox;
   if (settings.dev || status?.Access?.Dev)
     return skipped('A server that was created with --dev has no sandbox.');
@@ -268,19 +268,24 @@ function missingFacts(
     );
   const roots = parties('root');
   const providers = parties('provider');
-  const underLaw = parties('law');
-  const needLaw = [OPERATOR, ...providers.filter((party) => party !== 'root' && !roots.includes(party))];
+  const underJurisdiction = parties('law');
+  const needJurisdiction = [
+    OPERATOR,
+    ...providers.filter((party) => party !== 'root' && !roots.includes(party)),
+  ];
   return [
     ...(roots.length === 0 ? ['who administers this machine'] : []),
     ...(providers.length === 0 ? ['whose machine it is'] : []),
-    ...needLaw.filter((party) => !underLaw.includes(party)).map((party) => `the jurisdiction of "${party}"`),
+    ...needJurisdiction
+      .filter((party) => !underJurisdiction.includes(party))
+      .map((party) => `the jurisdiction of "${party}"`),
   ].join(', nor ');
 }
 
 const REQUEST = ['--request', 'FILE', '--by', 'NAME', '--reason', 'TEXT'];
 
-const custodians: Check = async (checkup) => {
-  const { settings, status, file, command } = checkup;
+const custodians: Check = async (doctorContext) => {
+  const { settings, status, file, command } = doctorContext;
   if (status === undefined) return NEEDS_SERVER;
   const found = await fetchCustodians(settings.data);
   if (found !== null)

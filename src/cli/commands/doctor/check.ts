@@ -71,7 +71,7 @@ export function passUnless(...candidates: readonly (Finding | false)[]): Finding
 
 /** The result of a check. It cannot be empty, so a check has to state whether it passed or was skipped. */
 export type Findings = Finding | readonly [Finding, ...Finding[]];
-export type Check = (checkup: Checkup) => Findings | Promise<Findings>;
+export type Check = (doctorContext: DoctorContext) => Findings | Promise<Findings>;
 
 /** The functions of the server that `doctor` needs. The caller supplies them. */
 export interface DoctorParts {
@@ -81,7 +81,7 @@ export interface DoctorParts {
 }
 
 /** The input of every check: the machine's settings and state, which `examine` collects once. */
-export interface Checkup {
+export interface DoctorContext {
   /** The settings for the next start. A running server may have others, so checks also read its status. */
   readonly settings: Settings;
   /** The kind of host, or undefined on a server. */
@@ -114,7 +114,7 @@ export interface Checkup {
 }
 
 /** Collects what the checks share. It rejects only if the settings are invalid. */
-export async function examine(flags: Flags, parts: DoctorParts): Promise<Checkup> {
+export async function examine(flags: Flags, parts: DoctorParts): Promise<DoctorContext> {
   const settings = parts.settings(flags);
   const named = findSettingsFile(flags.config);
   const file = named === undefined ? undefined : resolve(named);
@@ -147,7 +147,7 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<Checkup
   };
 }
 
-async function askStatus(data: string): Promise<Pick<Checkup, 'status' | 'outage'>> {
+async function askStatus(data: string): Promise<Pick<DoctorContext, 'status' | 'outage'>> {
   const withoutStatus = (reason: string, isRunning: boolean) => ({
     status: undefined,
     outage: { reason, isRunning },
@@ -170,7 +170,7 @@ async function askStatus(data: string): Promise<Pick<Checkup, 'status' | 'outage
 async function askDependencies(
   settings: Settings,
   status: Status | undefined,
-): Promise<Checkup['dependencies']> {
+): Promise<DoctorContext['dependencies']> {
   const { data, store, storePasswordFile } = settings;
   if (status !== undefined) return askRunningServer(data).catch(() => undefined);
   const { testDependencies } = await import('../../../server/operator/dependencies.ts');

@@ -5,14 +5,22 @@ import type { Dependency } from '../../../server/operator/dependencies.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import { exposesPassword } from '../../setup/proxy.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import { type Check, type Checkup, fault, NEEDS_SERVER, passUnless, problem, skipped } from './check.ts';
+import {
+  type Check,
+  type DoctorContext,
+  fault,
+  NEEDS_SERVER,
+  passUnless,
+  problem,
+  skipped,
+} from './check.ts';
 
 const describe = ({ Setting, Target, Problem = '' }: Dependency): string =>
   `The server cannot use ${Target} (${Setting}): ${Problem.replace(/\.$/, '')}. ` +
   'For proxies and private CAs, see docs/deployment/proxies-and-private-cas.md.';
 
 /** Returns the result of connecting to the identity provider, or false if that succeeded. */
-export function checkProviderConnection({ dependencies, command }: Checkup) {
+export function checkProviderConnection({ dependencies, command }: DoctorContext) {
   if (dependencies === undefined) return NEEDS_SERVER;
   const provider = dependencies.find(({ Setting }) => Setting === 'sign-in');
   return (
@@ -21,12 +29,12 @@ export function checkProviderConnection({ dependencies, command }: Checkup) {
 }
 
 /** Checks every connection except that to the identity provider, which the check `sign-in` covers. */
-const connections: Check = (checkup) => {
-  const { dependencies, command } = checkup;
+const connections: Check = (doctorContext) => {
+  const { dependencies, command } = doctorContext;
   const others = dependencies?.filter(({ Setting }) => Setting !== 'sign-in');
   const failed = others?.filter(({ Problem }) => Problem !== undefined) ?? [];
   return passUnless(
-    checkProxyPassword(checkup),
+    checkProxyPassword(doctorContext),
     others === undefined && NEEDS_SERVER,
     others?.length === 0 && skipped('No bucket, witness or additional token issuer is configured.'),
     ...failed.map((each) => problem(describe(each), command('doctor'), causeOf(each))),
@@ -42,7 +50,7 @@ function causeOf({ Setting, Target }: Dependency): string {
   return ['witnesses', 'web-identity-issuers'].includes(Setting) ? new URL(Target).host : Setting;
 }
 
-function checkProxyPassword({ file }: Checkup) {
+function checkProxyPassword({ file }: DoctorContext) {
   if (file === undefined) return false;
   const { httpsProxy = null, httpProxy = null } = readAsRestored(file, file) ?? {};
   return (

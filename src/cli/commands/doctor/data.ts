@@ -18,7 +18,7 @@ import { copiesSeal } from '../../setup/service.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import {
   type Check,
-  type Checkup,
+  type DoctorContext,
   fault,
   NEEDS_SERVER,
   note,
@@ -51,14 +51,14 @@ const seal: Check = ({ seals, settings, command, set }) => {
   const findings = [...paths].map((path) => {
     const folder = findDataBeside(path, settings);
     const isPresent = seals.some(({ Path }) => Path === path);
-    const mend = isPresent
+    const fix = isPresent
       ? `mv ${quoteForShell(path)} /OTHER-DISK/seal && ${set('seal=/OTHER-DISK/seal')}`
       : `mv ${quoteForShell(path)} /REMOVABLE-DISK/`;
     return (
       folder !== undefined &&
       problem(
         `${path} is on the same disk as ${folder}, so a copy of that disk has both.`,
-        mend,
+        fix,
         isPresent ? undefined : 'earlier',
       )
     );
@@ -66,8 +66,8 @@ const seal: Check = ({ seals, settings, command, set }) => {
   return passUnless(...findings);
 };
 
-const sealCopy: Check = (checkup) => {
-  const { settings, set } = checkup;
+const sealCopy: Check = (doctorContext) => {
+  const { settings, set } = doctorContext;
   const { seal: path, recoveryFolder: folder } = settings;
   const name = set('recovery-folder=/REMOVABLE-DISK');
   if (folder === null)
@@ -78,7 +78,8 @@ const sealCopy: Check = (checkup) => {
     );
   const copy = join(folder, 'seal');
   const renew = `cp --backup=numbered ${quoteForShell(path)} ${quoteForShell(copy)}`;
-  if (!existsSync(copy)) return checkup.isAnotherNode ? ON_FIRST_NODE : checkAbsentCopy(checkup, copy, renew);
+  if (!existsSync(copy))
+    return doctorContext.isAnotherNode ? ON_FIRST_NODE : checkAbsentCopy(doctorContext, copy, renew);
   // The root profile names ca.pem by its path, so that file stays. It has no secret.
   const secrets = `find ${quoteForShell(folder)} -maxdepth 1 -type f ! -name ca.pem`;
   const move = `${secrets} -exec mv -t /REMOVABLE-DISK {} + && ${name}`;
@@ -94,7 +95,7 @@ const sealCopy: Check = (checkup) => {
  * Evaluates the recovery folder's copy of the configuration file. An outdated copy is reported only if a
  * restore with it would fail or be less safe.
  */
-function judgeSettingsCopy(copy: string, path: string, renew: string) {
+function evaluateSettingsCopy(copy: string, path: string, renew: string) {
   const [saved, present] = [copy, path].map((each) => readAsRestored(each, path));
   if (saved === undefined || present === undefined)
     return fault(`${copy} differs from ${path}, and a restore could not use it.`, renew);
@@ -137,7 +138,7 @@ const recoveryCopies: Check = ({ settings, file }) => {
     if (!existsSync(copy))
       return problem(`A restore needs ${path}, which has no copy in ${folder}.`, renew, name);
     if (readFileSync(path).equals(readFileSync(copy))) return false;
-    if (name === settingsCopy) return judgeSettingsCopy(copy, path, renew);
+    if (name === settingsCopy) return evaluateSettingsCopy(copy, path, renew);
     return fault(`${copy} differs from ${path}, so a restore would undo that change.`, renew);
   });
   return passUnless(...findings, ...renewed.map((each) => noteRenewal(each, folder)));
@@ -150,7 +151,7 @@ const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
  * Checks a copy of the seal that is not connected, as is normal for one in a safe. Only a restore drill with
  * that copy shows that it is current.
  */
-async function checkAbsentCopy({ settings, seals, command }: Checkup, copy: string, renew: string) {
+async function checkAbsentCopy({ settings, seals, command }: DoctorContext, copy: string, renew: string) {
   const last = await readLastDrill(settings.data);
   if (last?.passed && last.seal === copy && last.time > statSync(settings.seal).mtimeMs) return PASSED;
   const prove = command('backup', 'drill', '--seal', copy);
@@ -160,13 +161,13 @@ async function checkAbsentCopy({ settings, seals, command }: Checkup, copy: stri
 }
 
 const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
-  const mend = `lockholm backup init /OTHER-DISK/backup && ${set('backup=/OTHER-DISK/backup')}`;
-  if (path === null) return problem('There is no backup.', mend, 'none');
+  const fix = `lockholm backup init /OTHER-DISK/backup && ${set('backup=/OTHER-DISK/backup')}`;
+  if (path === null) return problem('There is no backup.', fix, 'none');
   if (isBucketUrl(path))
     return skipped('The backup is in a bucket, so its disks cannot be compared with the server’s.');
-  if (isInMemory(path)) return problem(`${path} is in memory, and a reboot erases it.`, mend, 'in-memory');
+  if (isInMemory(path)) return problem(`${path} is in memory, and a reboot erases it.`, fix, 'in-memory');
   if (store === null && shareDisk(path, data))
-    return problem(`${path} is on the same disk as the data.`, mend);
+    return problem(`${path} is on the same disk as the data.`, fix);
   return existsSync(path) ? PASSED : skipped(`${path} does not exist, or this user cannot read it.`);
 };
 
@@ -190,9 +191,9 @@ const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) => {
 };
 
 /** Checks that HSM keys are backed up. Its findings are notes, because only the HSMs' owner can fix them. */
-const hsmBackup: Check = (checkup) => {
-  if (checkup.status === undefined) return NEEDS_SERVER;
-  const { HsmClusters, KeyStores, Backup } = checkup.status;
+const hsmBackup: Check = (doctorContext) => {
+  if (doctorContext.status === undefined) return NEEDS_SERVER;
+  const { HsmClusters, KeyStores, Backup } = doctorContext.status;
   if (HsmClusters.length === 0) return skipped('There are no HSM clusters.');
   const unsent = HsmClusters.flatMap(({ ClusterId, NotSent }) => {
     const store = KeyStores.find((each) => each.ClusterId === ClusterId);
@@ -207,7 +208,7 @@ const hsmBackup: Check = (checkup) => {
   );
   return passUnless(
     Backup.Repository === undefined && skipped('The server has no backup.'),
-    ...[...unsent, ...full].map((text) => note(text, checkup.command('status'))),
+    ...[...unsent, ...full].map((text) => note(text, doctorContext.command('status'))),
   );
 };
 

@@ -13,7 +13,7 @@ import { print, printJson, printLines } from '../../terminal/output.ts';
 import { accessChecks } from './access.ts';
 import {
   type Check,
-  type Checkup,
+  type DoctorContext,
   type DoctorParts,
   examine,
   type Finding,
@@ -39,7 +39,7 @@ const serverChecks = {
 };
 const names = Object.keys({ ...serverChecks, ...postgresChecks, ...machineChecks, ...offSiteChecks });
 
-function checksFor({ kind, settings, status }: Checkup): Readonly<Record<string, Check>> {
+function checksFor({ kind, settings, status }: DoctorContext): Readonly<Record<string, Check>> {
   if (kind !== undefined) return checksOf(kind);
   // A node may have been started with --store, which its configuration file does not show.
   const isNode = settings.store !== null || status?.Database !== undefined;
@@ -97,8 +97,11 @@ export function registerDoctor(program: Command, parts: DoctorParts): void {
 }
 
 /** Returns at least one finding for each check. A check that cannot be completed is a problem. */
-export const runChecks = (checkup: Checkup, accepted: readonly string[]): Promise<readonly NamedFinding[]> =>
-  collectFindings(checksFor(checkup), checkup, checkup.command('doctor'), accepted);
+export const runChecks = (
+  doctorContext: DoctorContext,
+  accepted: readonly string[],
+): Promise<readonly NamedFinding[]> =>
+  collectFindings(checksFor(doctorContext), doctorContext, doctorContext.command('doctor'), accepted);
 
 /** Runs each check on `subject`. `doctor` is the command line that repeats them. */
 async function collectFindings<Subject>(

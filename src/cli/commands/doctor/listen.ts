@@ -5,7 +5,7 @@ import { networkInterfaces } from 'node:os';
 import { isLoopback } from '../../../base/net/loopback.ts';
 import type { ListenAddress } from '../../../server/settings/settings.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import { type Check, type Checkup, type Finding, passUnless, problem, skipped } from './check.ts';
+import { type Check, type DoctorContext, type Finding, passUnless, problem, skipped } from './check.ts';
 
 interface Listener {
   /** The key of the setting that has `address`. */
@@ -16,7 +16,7 @@ interface Listener {
 }
 
 /** Returns the listeners whose name the settings give. */
-function namedListeners({ kind, settings }: Checkup): readonly Listener[] {
+function namedListeners({ kind, settings }: DoctorContext): readonly Listener[] {
   const hostOf = (url: string | null) => url && new URL(url).hostname.replace(/^\[|\]$/g, '');
   const candidates = [
     ['listen', settings.listen, kind === undefined ? hostOf(settings.publicUrl) : settings.servers.address],
@@ -39,7 +39,7 @@ async function familiesOf(host: string): Promise<readonly number[]> {
 
 async function checkListener(
   { setting, address, name }: Listener,
-  checkup: Checkup,
+  doctorContext: DoctorContext,
 ): Promise<Finding | false> {
   const families = await familiesOf(address.host);
   if (families.length === 2) return false;
@@ -63,14 +63,15 @@ async function checkListener(
     );
   return problem(
     `${mismatch}, but the setting ${setting} accepts only ${listening}. To accept both, run this command and restart the service:`,
-    checkup.set(`${setting}=${isLoopback(address.host) ? 'localhost' : '[::]'}:${address.port}`),
+    doctorContext.set(`${setting}=${isLoopback(address.host) ? 'localhost' : '[::]'}:${address.port}`),
     cause,
   );
 }
 
-export const checkListeners: Check = async (checkup) => {
-  if (checkup.settings.trustedProxies.length > 0) return skipped('Clients connect through a reverse proxy.');
-  const listeners = namedListeners(checkup);
+export const checkListeners: Check = async (doctorContext) => {
+  if (doctorContext.settings.trustedProxies.length > 0)
+    return skipped('Clients connect through a reverse proxy.');
+  const listeners = namedListeners(doctorContext);
   if (listeners.length === 0) return skipped('The settings do not give the name to which clients connect.');
-  return passUnless(...(await Promise.all(listeners.map((each) => checkListener(each, checkup)))));
+  return passUnless(...(await Promise.all(listeners.map((each) => checkListener(each, doctorContext)))));
 };

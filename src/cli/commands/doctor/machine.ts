@@ -23,7 +23,7 @@ import { quoteForShell } from '../../terminal/output.ts';
 import { declareOwnMachine, isSameMachine } from '../machine/tenant/add.ts';
 import { describeSeal, sealAdvice } from '../seal/show.ts';
 import { isWide } from './access.ts';
-import { type Check, type Checkup, fault, note, passUnless, problem, skipped } from './check.ts';
+import { type Check, type DoctorContext, fault, note, passUnless, problem, skipped } from './check.ts';
 import { dataChecks } from './data.ts';
 import { checkListeners } from './listen.ts';
 import { operationChecks, startLine } from './operation.ts';
@@ -32,18 +32,18 @@ import { checkSwap } from './swap.ts';
 const RESTORE = 'lockholm init --restore RECOVERY-FOLDER';
 const NEEDS_KEY_HOST = skipped('The key host is not running.');
 
-const kindOf = ({ kind }: Checkup) => machineKinds[assertDefined(kind, 'kind of machine')];
+const kindOf = ({ kind }: DoctorContext) => machineKinds[assertDefined(kind, 'kind of machine')];
 
 /** Returns the line that repeats `init` on this machine, with more flags. */
-function initLine({ kind, file, manager }: Checkup, flags: string): string {
+function initLine({ kind, file, manager }: DoctorContext, flags: string): string {
   const folder = file && manager.length > 0 ? ` --folder ${quoteForShell(dirname(file))}` : '';
   return `lockholm init --as ${kind}${folder} ${flags}`;
 }
 
-const running: Check = async (checkup) => {
-  const { settings, outage } = checkup;
-  const { title, owner } = kindOf(checkup);
-  if (!outage?.isRunning) return fault(`The ${title} does not run.`, startLine(checkup, 'serve'));
+const running: Check = async (doctorContext) => {
+  const { settings, outage } = doctorContext;
+  const { title, owner } = kindOf(doctorContext);
+  if (!outage?.isRunning) return fault(`The ${title} does not run.`, startLine(doctorContext, 'serve'));
   const { Connections } = await describeMachine(settings.data);
   // The check `account` says why a tenant's server is not connected.
   return passUnless(
@@ -53,19 +53,20 @@ const running: Check = async (checkup) => {
   );
 };
 
-const folder: Check = (checkup) => {
-  const { data } = checkup.settings;
-  const { link, title } = kindOf(checkup);
+const folder: Check = (doctorContext) => {
+  const { data } = doctorContext.settings;
+  const { link, title } = kindOf(doctorContext);
   const path = quoteForShell(data);
   if (!existsSync(data)) return fault(`${data} does not exist. Mount its disk, or if that is lost:`, RESTORE);
   const isForeign = (findFolderUser(data) ?? link) !== link;
   return passUnless(
-    isForeign && fault(`${data} is not the data folder of this ${title}.`, checkup.set('data=/DISK/data')),
+    isForeign &&
+      fault(`${data} is not the data folder of this ${title}.`, doctorContext.set('data=/DISK/data')),
     (statSync(data).mode & 0o077) !== 0 && problem(`${data} is open to other users.`, `chmod 700 ${path}`),
     isInMemory(data) &&
       problem(
         `${data} is in memory, and a reboot erases it. Stop the service:`,
-        `mv ${path} /DISK/data && ${checkup.set('data=/DISK/data')}`,
+        `mv ${path} /DISK/data && ${doctorContext.set('data=/DISK/data')}`,
         'in-memory',
       ),
   );
@@ -99,11 +100,11 @@ const seal: Check = async ({ settings, outage, seals: [stored], sealProblem, com
  * Checks the copy of the seal, if it is connected. A restore drill on the server leaves no record on the key
  * host, so a disconnected copy cannot be evaluated.
  */
-const sealCopy: Check = (checkup) => {
-  const { settings, command } = checkup;
+const sealCopy: Check = (doctorContext) => {
+  const { settings, command } = doctorContext;
   const copy = settings.recoveryFolder === null ? undefined : join(settings.recoveryFolder, SEAL_COPY);
   return copy === undefined || existsSync(copy)
-    ? dataChecks['seal-copy'](checkup)
+    ? dataChecks['seal-copy'](doctorContext)
     : skipped(
         `${copy} is not connected. After each change of the seal, connect it and run:`,
         command('doctor'),
@@ -116,18 +117,21 @@ const useRecord: Check = async ({ settings, outage, command }) => {
   return passUnless(RecordProblem !== undefined && fault(RecordProblem, command('doctor')));
 };
 
-const hsmBackup: Check = async (checkup) =>
+const hsmBackup: Check = async (doctorContext) =>
   passUnless(
-    (await readBackupTarget(checkup.settings.data)).kind === 'none' &&
+    (await readBackupTarget(doctorContext.settings.data)).kind === 'none' &&
       problem(
         'No backup has the keys of these HSMs, so they are lost with this machine.',
-        initLine(checkup, kindOf(checkup).owner === 'tenant' ? '--recovery-key FILE' : '--backup-to-server'),
+        initLine(
+          doctorContext,
+          kindOf(doctorContext).owner === 'tenant' ? '--recovery-key FILE' : '--backup-to-server',
+        ),
       ),
   );
 
 /** Checks that this host is registered in the tenant's account, and that the server is connected to it. */
-const account: Check = async (checkup) => {
-  const { data, servers } = checkup.settings;
+const account: Check = async (doctorContext) => {
+  const { data, servers } = doctorContext.settings;
   const profile = servers.profile ?? undefined;
   const list = commandLine({ profile }, 'machine', 'list');
   const { inspectHostFolder } = await import('../../../server/supervisor/serve-hsms.ts');

@@ -14,7 +14,7 @@ import { enableChecksLine } from '../../setup/routine-checks.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import {
   type Check,
-  type Checkup,
+  type DoctorContext,
   fault,
   NEEDS_SERVER,
   note,
@@ -26,7 +26,7 @@ import {
 
 /** Returns the properties of a unit. They are empty without systemd. */
 export function showUnit(
-  { query, manager }: Checkup,
+  { query, manager }: DoctorContext,
   unit = 'lockholm',
 ): Readonly<Record<string, string | undefined>> {
   const text = query(
@@ -39,15 +39,17 @@ export function showUnit(
   return Object.fromEntries(text?.split('\n').map((line) => line.split('=')) ?? []);
 }
 
-export const systemctl = ({ manager }: Checkup, words: string): string =>
+export const systemctl = ({ manager }: DoctorContext, words: string): string =>
   ['systemctl', ...manager, words].join(' ');
 
 /** Returns the line that starts the service, or else runs `lockholm` with these words. */
-export const startLine = (checkup: Checkup, ...words: readonly string[]): string =>
-  showUnit(checkup).UnitFileState ? systemctl(checkup, 'start lockholm') : checkup.command(...words);
+export const startLine = (doctorContext: DoctorContext, ...words: readonly string[]): string =>
+  showUnit(doctorContext).UnitFileState
+    ? systemctl(doctorContext, 'start lockholm')
+    : doctorContext.command(...words);
 
-const server: Check = (checkup) => {
-  const { status, outage, command } = checkup;
+const server: Check = (doctorContext) => {
+  const { status, outage, command } = doctorContext;
   if (status !== undefined)
     return passUnless(
       ...status.Problems.filter(({ Kind }) => Kind !== 'DiskLow').map(({ Kind, Detail, Advice, Level }) =>
@@ -55,10 +57,10 @@ const server: Check = (checkup) => {
       ),
     );
   if (outage?.isRunning) return fault(outage.reason, command('status'));
-  return fault(outage?.reason ?? 'No server runs.', startLine(checkup, 'serve'));
+  return fault(outage?.reason ?? 'No server runs.', startLine(doctorContext, 'serve'));
 };
 
-const settings: Check = (checkup) => {
+const settings: Check = (doctorContext) => {
   const {
     startProblems,
     settings: { seal, keyHost, backup },
@@ -66,7 +68,7 @@ const settings: Check = (checkup) => {
     command,
     file,
     set,
-  } = checkup;
+  } = doctorContext;
   const atStart = startProblems.map((text) => fault(text, command('serve', '--check')));
   // A restart would fail. The suggested command omits the path that the API process reports, because that
   // process may be compromised.
@@ -88,17 +90,17 @@ const settings: Check = (checkup) => {
       (!hasSameSeal || (status.Backup.Repository ?? null) !== backup) &&
       fault(
         'The running server has another seal or backup than the settings. Restart it.',
-        systemctl(checkup, 'restart lockholm'),
+        systemctl(doctorContext, 'restart lockholm'),
       ),
   );
 };
 
-const service: Check = (checkup) => {
-  const { status, file, manager, query } = checkup;
-  const { UnitFileState, MainPID } = showUnit(checkup);
+const service: Check = (doctorContext) => {
+  const { status, file, manager, query } = doctorContext;
+  const { UnitFileState, MainPID } = showUnit(doctorContext);
   const isOfUser = manager.length > 0;
   const unit = isOfUser && file ? quoteForShell(join(dirname(file), 'lockholm.service')) : 'lockholm';
-  const enable = systemctl(checkup, `enable --now ${unit}`);
+  const enable = systemctl(doctorContext, `enable --now ${unit}`);
   if (MainPID === undefined)
     return skipped(
       'systemd does not answer. Have your service manager start lockholm serve with the machine. With systemd:',
@@ -119,9 +121,9 @@ const service: Check = (checkup) => {
  * Checks the timer of the weekly checks. While the timer is running `doctor`, its service is not in the
  * failed state, so one failure does not cause the next.
  */
-const timer: Check = (checkup) => {
-  const { file, manager, status } = checkup;
-  const { ActiveState } = showUnit(checkup, `${CHECKS}.timer`);
+const timer: Check = (doctorContext) => {
+  const { file, manager, status } = doctorContext;
+  const { ActiveState } = showUnit(doctorContext, `${CHECKS}.timer`);
   if (ActiveState === undefined) return skipped('systemd does not answer.');
   if (file === undefined) return skipped('The server has no configuration file from lockholm init.');
   // The timer starts with the server.
@@ -132,14 +134,14 @@ const timer: Check = (checkup) => {
       'No timer verifies the audit log and runs doctor every week.',
       existsSync(layout.unit)
         ? `lockholm init${layout.isSystem ? '' : ` --folder ${quoteForShell(layout.folder)}`}`
-        : `${checkup.command('audit', 'verify')} && ${checkup.command('doctor')}  # from cron`,
+        : `${doctorContext.command('audit', 'verify')} && ${doctorContext.command('doctor')}  # from cron`,
     );
   if (ActiveState !== 'active') return problem('The weekly checks do not run.', enableChecksLine(layout));
   return passUnless(
-    showUnit(checkup, `${CHECKS}.service`).ActiveState === 'failed' &&
+    showUnit(doctorContext, `${CHECKS}.service`).ActiveState === 'failed' &&
       problem(
         `The last weekly check failed. Fix what ${['journalctl', ...manager].join(' ')} --unit ${CHECKS} shows, and repeat it:`,
-        systemctl(checkup, `start ${CHECKS}`),
+        systemctl(doctorContext, `start ${CHECKS}`),
         'failed',
       ),
   );
@@ -169,14 +171,14 @@ const isPrivate = (host: string): boolean =>
   isLoopback(host) || privateNetworks.check(host, isIP(host) === 6 ? 'ipv6' : 'ipv4');
 
 const monitoring: Check = ({ settings: { adminListen }, status, set }) => {
-  const mend = set('admin-listen=127.0.0.1:9466');
+  const fix = set('admin-listen=127.0.0.1:9466');
   // A running server may have got its listener from the command line.
   if (status === undefined ? adminListen === null : status.AdminEndpoint === undefined)
-    return problem('No metrics are served, so no alert can fire.', mend);
+    return problem('No metrics are served, so no alert can fire.', fix);
   const open = [adminListen?.host, status?.Access?.AdminHost].find((host) => host && !isPrivate(host));
   return passUnless(
     open !== undefined &&
-      problem(`Metrics have no authentication, and ${open} is not a private address.`, mend, 'public'),
+      problem(`Metrics have no authentication, and ${open} is not a private address.`, fix, 'public'),
   );
 };
 

@@ -6,28 +6,28 @@
  */
 import { describeMachine } from '../../client/key-host-client.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import { type Checkup, type Finding, PASSED, problem, skipped } from './check.ts';
+import { type DoctorContext, type Finding, PASSED, problem, skipped } from './check.ts';
 import { showUnit, systemctl } from './operation.ts';
 import { findUnencryptedSwap, readSwapLimit } from './swap-state.ts';
 
 /** Runs the check. `root` is the folder that contains `proc` and `sys`. */
-export async function checkSwap(checkup: Checkup, root = '/'): Promise<Finding> {
+export async function checkSwap(doctorContext: DoctorContext, root = '/'): Promise<Finding> {
   const devices = findUnencryptedSwap(root);
   if (devices === undefined) return skipped('Only Linux reports its swap devices.');
   if (devices.length === 0) return PASSED;
   const swap = `swap that is not known to be encrypted (${devices.join(', ')})`;
   const guide = 'docs/deployment/production-setup.md#swap';
-  const unit = showUnit(checkup);
+  const unit = showUnit(doctorContext);
   const setLimit = problem(
     `The service can write keys to ${swap}. Disable swap for the service, and then erase the old swap (${guide}):`,
-    systemctl(checkup, 'set-property lockholm MemorySwapMax=0'),
+    systemctl(doctorContext, 'set-property lockholm MemorySwapMax=0'),
   );
   const needsLimit = Boolean(unit.UnitFileState) && unit.MemorySwapMax !== '0';
-  if (checkup.status === undefined && !checkup.outage?.isRunning)
+  if (doctorContext.status === undefined && !doctorContext.outage?.isRunning)
     return needsLimit ? setLimit : skipped(`This machine has ${swap}. Run doctor again while Lockholm runs.`);
 
   // A sealed server, and a host on 0.5.0, do not report their process.
-  const pid = (await findReportedPid(checkup)) ?? Number(unit.MainPID ?? 0);
+  const pid = (await findReportedPid(doctorContext)) ?? Number(unit.MainPID ?? 0);
   const limit = pid === 0 ? undefined : readSwapLimit(root, pid);
   if (limit === 'disabled') return PASSED;
   if (limit === 'still-swapped')
@@ -43,6 +43,6 @@ export async function checkSwap(checkup: Checkup, root = '/'): Promise<Finding> 
   );
 }
 
-async function findReportedPid({ kind, status, settings }: Checkup): Promise<number | undefined> {
+async function findReportedPid({ kind, status, settings }: DoctorContext): Promise<number | undefined> {
   return kind === undefined ? status?.ProcessId : (await describeMachine(settings.data)).ProcessId;
 }

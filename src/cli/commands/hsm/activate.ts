@@ -70,7 +70,7 @@ async function activate(options: Options): Promise<Answer> {
   const run = () =>
     withAnyHsm(options, async ({ connection, where }): Promise<Activation> => {
       const mode = await modeOf(connection);
-      if (mode !== 'attended' && !unattended) throw notAttended(where);
+      if (mode !== 'attended' && !unattended) throw notManualUnlock(where);
       const { unlockCode, clusterKey } = await connection.call('activate', { user, password });
       recordChange(
         `The cluster ${connection.peer.clusterId}`,
@@ -114,7 +114,7 @@ async function modeOf(connection: HsmConnection): Promise<Mode> {
   return modes[(await connection.call('info', {})).mode] ?? 'unattended';
 }
 
-const notAttended = (where: string): Failure =>
+const notManualUnlock = (where: string): Failure =>
   new Failure(
     `${where}: This HSM is in automatic unlock (unattended) mode. ${modeDescription.unattended} Nothing was activated. If you did not ask for that, make the ` +
       'cluster again without the tag lockholm:mode; if you did, pass --unattended.',

@@ -32,7 +32,7 @@ import { registerSetAttribute } from './key/set-attribute.ts';
 import { registerSharing } from './key/sharing.ts';
 import { registerUnwrap } from './key/unwrap.ts';
 import { registerWrap } from './key/wrap.ts';
-import { registerGiveUp } from './mark-lost.ts';
+import { registerMarkLost } from './mark-lost.ts';
 import { registerApprove as registerMemberApprove } from './member/approve.ts';
 import { registerList as registerMemberList } from './member/list.ts';
 import { registerMode } from './mode.ts';
@@ -85,7 +85,7 @@ export function registerHsm(program: Command): void {
   registerShow(certificate);
   registerRenew(certificate);
   registerBackup(hsm);
-  registerGiveUp(hsm);
+  registerMarkLost(hsm);
   registerMode(hsm);
   registerTamperAnswer(hsm);
   registerQuorum(hsm);

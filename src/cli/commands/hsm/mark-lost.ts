@@ -17,7 +17,7 @@ import { recordChange } from '../../terminal/partial-changes.ts';
 
 const UNKNOWN = 'The custody report counts it as still having the keys, and its last exports as unknown.';
 
-const defineGiveUp = (hsm: Command) =>
+const defineMarkLost = (hsm: Command) =>
   addTaskOptions(
     hsm
       .command('mark-lost')
@@ -31,10 +31,10 @@ const defineGiveUp = (hsm: Command) =>
       .option('--yes', 'do not ask for confirmation'),
   );
 
-type Options = OptionsOf<typeof defineGiveUp>;
+type Options = OptionsOf<typeof defineMarkLost>;
 
-export function registerGiveUp(hsm: Command): void {
-  defineGiveUp(hsm).action(giveUpHsm);
+export function registerMarkLost(hsm: Command): void {
+  defineMarkLost(hsm).action(giveUpHsm);
 }
 
 async function giveUpHsm(HsmId: string, options: Options): Promise<void> {
@@ -82,7 +82,7 @@ export const machineText = ({ MachineId, Address }: model.HsmMachine): string =>
   `This marks the machine ${MachineId} at ${Address} as lost. If it returns it is refused, and its files are not erased.\n${UNKNOWN}`;
 
 /** Marks a machine and its HSMs as lost. It is safe to repeat. */
-export async function giveUpConfirmed(
+export async function markLostConfirmed(
   api: ApiClient,
   machine: model.HsmMachine,
   options: TaskOptions,

@@ -12,7 +12,7 @@ import { type Command, Option } from 'commander';
 import { TokenBucket } from '../../../base/scheduling/token-bucket.ts';
 import { addressText } from '../../../keys/hsm/client/address.ts';
 import { chooseSocketPath, listenPrivately } from '../../client/local-socket.ts';
-import { askServer } from '../../client/operator-client.ts';
+import { callOperatorIfRunning } from '../../client/operator-client.ts';
 import { connectToHsm, isTemporary, withAnyHsm } from '../../hsm-client/connect.ts';
 import { addHsmOptions, type Selection, targetsOf } from '../../hsm-client/selection.ts';
 import { serveApplication } from '../../pkcs11-bridge/bridge.ts';
@@ -88,7 +88,7 @@ async function waitForCluster(given: Selection): Promise<BridgedCluster> {
 const isServerDown = async ({ hsm, clusterId, data }: Selection): Promise<boolean> =>
   hsm === undefined &&
   clusterId !== undefined &&
-  (await askServer(data, 'ListHsmClusters', {})) === undefined;
+  (await callOperatorIfRunning(data, 'ListHsmClusters', {})) === undefined;
 
 /**
  * Connects to the cluster, and rejects with a Failure unless an HSM is usable now. That HSM's cluster id is

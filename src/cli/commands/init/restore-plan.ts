@@ -8,7 +8,7 @@ import { dirname, join, resolve } from 'node:path';
 import { storePath } from '../../../base/files/data-files.ts';
 import { isMountPoint } from '../../../base/files/disks.ts';
 import { IDENTITY_FILE } from '../../../server/backup/repository/identity.ts';
-import { isPulledRun, openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
+import { isOffSiteRun, openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
 import { readPendingRestore } from '../../../server/backup/restore/pending-restore.ts';
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
@@ -175,7 +175,7 @@ const withoutFiles = (settings: Settings, files: readonly NamedFile[]): Settings
 async function requireBackup({ backup }: Settings, copy: string | undefined): Promise<string> {
   if (backup === null) throw refusal('The settings name no backup: give it with --backup.');
   if (isBucketUrl(backup)) return backup;
-  if (isPulledRun(backup) || (await openCopyOfBucket(backup)))
+  if (isOffSiteRun(backup) || (await openCopyOfBucket(backup)))
     throw refusal(`${backup} is a copy, which a server must not write to: name it with --from.`);
   if (copy === undefined && namesIn(backup).length === 0)
     throw refusal(`${backup} has no backup: mount its disk, or name its place with --backup.`);

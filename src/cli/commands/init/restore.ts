@@ -12,7 +12,7 @@ import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
-import { type SealedPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
+import { type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
 import { bucketRepository, type ObjectStore } from '../../../server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../server/backup/repository/cipher.ts';
 import { openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
@@ -72,7 +72,7 @@ export interface SealCheck {
   /** Returns the repository in a bucket, or in a copy of a bucket, which only the right seal decrypts. */
   openEncrypted(store: ObjectStore): Promise<Repository>;
   /** Checks the recovery point of a repository in a folder. */
-  checkPoint(point: SealedPoint): Promise<void>;
+  checkPoint(point: SealedRecoveryPoint): Promise<void>;
 }
 
 /** Returns the check of the seal, or of the key host, that the settings name. */

@@ -17,7 +17,7 @@ import { readClusterSecrets } from './secrets.ts';
 const HEADER_ONLY =
   "The operator's machine holds these HSMs, so only the header of the backup was opened, and the server listed its keys.";
 
-export function registerRehearse(keyStore: Command): void {
+export function registerDrill(keyStore: Command): void {
   const command = keyStore
     .command('drill')
     .alias('rehearse')

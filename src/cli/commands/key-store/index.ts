@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { registerConnect } from './connect.ts';
 import { registerCreate } from './create.ts';
 import { registerDisconnect } from './disconnect.ts';
-import { registerRehearse } from './drill.ts';
+import { registerDrill } from './drill.ts';
 import { registerList } from './list.ts';
 import { registerRestore } from './restore.ts';
 
@@ -18,6 +18,6 @@ export function registerKeyStore(program: Command): void {
   registerConnect(keyStore);
   registerDisconnect(keyStore);
   registerList(keyStore);
-  registerRehearse(keyStore);
+  registerDrill(keyStore);
   registerRestore(keyStore);
 }

@@ -12,7 +12,7 @@ import { addProfileOptions } from '../../client/api-profile.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';
 import { addServerOptions } from '../../program/program.ts';
-import { announcePause, outlastPause } from '../../terminal/backup-pause.ts';
+import { announcePause, retryWhilePaused } from '../../terminal/backup-pause.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { printJson, printLines, printNotice } from '../../terminal/output.ts';
@@ -130,7 +130,7 @@ function pagesOf(
       pauseMs: exponentialBackoff(100, 5000),
     });
   return async (marker) => {
-    const { body } = await outlastPause(() => request(marker), { onPause });
+    const { body } = await retryWhilePaused(() => request(marker), { onPause });
     hasResponded = true;
     const page = await parseLongXml(body, 'RekeyObjectsResult');
     return { text: textOf(page), left: page.all('Left').map(textOf) };

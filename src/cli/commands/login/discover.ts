@@ -8,7 +8,7 @@ import { Check } from 'typebox/value';
 import { certificatesIn } from '../../../base/files/trust/validity.ts';
 import { asConnectionError } from '../../../base/net/connection-error.ts';
 import { createFetch } from '../../../base/net/fetch.ts';
-import { crossesNetworkInClear } from '../../../base/net/loopback.ts';
+import { crossesNetworkInPlaintext } from '../../../base/net/loopback.ts';
 import { commandRoute } from '../../../base/net/outgoing.ts';
 import { onlyCertificates } from '../../../server/operator/accounts/join-file.ts';
 import {
@@ -106,7 +106,7 @@ export function hasSameKeys(a: string | undefined, b: string | undefined): boole
 
 function providerOf(origin: string, { issuer, clientId, clientSecret, issuerCa }: Discovery): Provider {
   const url = URL.parse(issuer);
-  if (!url || !['http:', 'https:'].includes(url.protocol) || crossesNetworkInClear(url))
+  if (!url || !['http:', 'https:'].includes(url.protocol) || crossesNetworkInPlaintext(url))
     throw new Failure(
       `The issuer ${issuer} is not an HTTPS URL: the operator of ${origin} must correct sign-in.`,
     );

@@ -18,7 +18,7 @@ import {
   recipientOf,
 } from '../../../base/crypto/age.ts';
 import { readFileIfExists, syncFolder } from '../../../base/files/durable-file.ts';
-import { crossesNetworkInClear } from '../../../base/net/loopback.ts';
+import { crossesNetworkInPlaintext } from '../../../base/net/loopback.ts';
 import { schemaProblems } from '../../../base/text/schema.ts';
 import { openCheckpoint } from '../../../base/tlog/checkpoint.ts';
 import { parseVerifierKey } from '../../../base/tlog/note.ts';
@@ -78,7 +78,7 @@ export async function join(path: string, options: JoinOptions): Promise<void> {
     throw new Failure(NEEDS_CODE, EXIT_USAGE);
   const profiles = await saveProfiles(file, options.profile);
   const { account, endpoint, region, logKey } = file;
-  if (crossesNetworkInClear(new URL(endpoint)))
+  if (crossesNetworkInPlaintext(new URL(endpoint)))
     printNotice(`${endpoint} has no TLS: the network sees your data.`);
   warnOfOverrides(file.ca ? ['AWS_CA_BUNDLE'] : []);
   if (options.json)

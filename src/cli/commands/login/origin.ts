@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { crossesNetworkInClear } from '../../../base/net/loopback.ts';
+import { crossesNetworkInPlaintext } from '../../../base/net/loopback.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 
@@ -17,7 +17,7 @@ export function originOf(given = ''): string {
       'Give the server’s URL, like https://keys.example.com:4566, without a path.',
       EXIT_USAGE,
     );
-  if (crossesNetworkInClear(url))
+  if (crossesNetworkInPlaintext(url))
     throw new Failure(
       `${url.origin} has no TLS, so the network would see your token: use https.`,
       EXIT_USAGE,

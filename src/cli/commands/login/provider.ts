@@ -6,7 +6,7 @@ import * as client from 'openid-client';
 import { messageOf } from '../../../base/errors.ts';
 import { ConnectionError, type ConnectionErrorCode } from '../../../base/net/connection-error.ts';
 import { createFetch } from '../../../base/net/fetch.ts';
-import { crossesNetworkInClear } from '../../../base/net/loopback.ts';
+import { crossesNetworkInPlaintext } from '../../../base/net/loopback.ts';
 import { commandRoute } from '../../../base/net/outgoing.ts';
 import { printable } from '../../../base/text/printable.ts';
 import { Unavailable } from '../../client/sts-client.ts';
@@ -27,7 +27,7 @@ export class LoginEnded extends Failure {}
 export async function connect({ issuer, clientId, clientSecret, ca }: Provider): Promise<Connection> {
   const send: client.CustomFetch = async (address, { method, headers, body, signal }) => {
     const url = new URL(address);
-    if (crossesNetworkInClear(url)) throw new Error(`${url.origin} has no TLS`);
+    if (crossesNetworkInPlaintext(url)) throw new Error(`${url.origin} has no TLS`);
     const form = body instanceof URLSearchParams ? body : null;
     return createFetch(commandRoute(ca))(address, { method, headers, body: form, signal: signal ?? null });
   };

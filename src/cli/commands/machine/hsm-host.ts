@@ -12,7 +12,7 @@ import { type Flags, givenFlags } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';
 import { providerIn } from '../custody/declare-tenant.ts';
-import { addSettingFlags, howToAdmit, type ServeFlag } from '../serve.ts';
+import { addSettingFlags, howToEnroll, type ServeFlag } from '../serve.ts';
 import { addAtStart, defaultListen, openAccount } from './tenant/add.ts';
 import { backupTargetText, chooseBackupTarget } from './tenant/backup-target.ts';
 import {
@@ -89,7 +89,7 @@ async function run(
   const host = { ...served, hasHadHsms: served.hasHadHsms || isService };
   const use =
     api === undefined
-      ? `${howToAdmit(data)}\nA server can create and remove HSMs here, but cannot open them.`
+      ? `${howToEnroll(data)}\nA server can create and remove HSMs here, but cannot open them.`
       : await addAtStart(api, host, options, replacement);
   print(
     `Lockholm ${version} keeps HSMs at ${address} (data: ${data}).\n\n${use}` +

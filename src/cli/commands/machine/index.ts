@@ -4,7 +4,7 @@
  */
 import type { Command } from 'commander';
 import { registerList } from './list.ts';
-import { registerGiveUp } from './mark-lost.ts';
+import { registerMarkLost } from './mark-lost.ts';
 import { registerRemove } from './remove.ts';
 
 export function registerMachines(program: Command): void {
@@ -15,6 +15,6 @@ export function registerMachines(program: Command): void {
       'Manage the separate machines that run keys, HSMs and volumes for a server. With --profile, manage the HSM hosts of your own account. See docs/deployment/hosts.md.',
     );
   registerList(machine);
-  registerGiveUp(machine);
+  registerMarkLost(machine);
   registerRemove(machine);
 }

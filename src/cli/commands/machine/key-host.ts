@@ -6,7 +6,7 @@ import type { Command } from 'commander';
 import type { ServedKeys } from '../../../server/key-host/serve.ts';
 import { type Flags, givenFlags } from '../../program/program.ts';
 import { print } from '../../terminal/output.ts';
-import { addSettingFlags, howToAdmit, type ServeFlag } from '../serve.ts';
+import { addSettingFlags, howToEnroll, type ServeFlag } from '../serve.ts';
 
 /** The caller supplies `start`, which starts the key host. Its errors are shown to the user. */
 export interface KeyHostParts {
@@ -21,7 +21,7 @@ export async function runKeyHost({ start }: KeyHostParts, flags: Flags): Promise
   const { version, address, data, allowed, stopped } = await start(flags);
   print(
     `Lockholm ${version} keeps keys at ${address} (data: ${data}), for servers at ${allowed.join(', ')}.\n\n` +
-      `${howToAdmit(data)}\nWith its data, an enrolled server can use every key, but cannot extract it.`,
+      `${howToEnroll(data)}\nWith its data, an enrolled server can use every key, but cannot extract it.`,
   );
   await stopped;
 }

@@ -15,7 +15,7 @@ import { confirm } from '../../terminal/confirm.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice, printTable } from '../../terminal/output.ts';
-import { clientFor, giveUpConfirmed, lossText, machineText } from '../hsm/mark-lost.ts';
+import { clientFor, lossText, machineText, markLostConfirmed } from '../hsm/mark-lost.ts';
 import {
   isOnlyInSettings,
   isTenant,
@@ -24,10 +24,10 @@ import {
   selectTenantMachine,
 } from './select.ts';
 
-export const HSM_HOST_GIVEN_UP =
+export const HSM_HOST_MARKED_LOST =
   'The HSM host is marked as lost. Once the server reaches a new one, each tenant runs: lockholm key-store restore NAME';
 
-export const VOLUME_HOST_GIVEN_UP =
+export const VOLUME_HOST_MARKED_LOST =
   'The volume host is marked as lost. The next one that the nodes reach is filled from the backup, and tenants can then attach\n' +
   'their volumes again. Until then, lockholm status shows the problem VolumesFailing.';
 
@@ -47,23 +47,23 @@ const define = (machine: Command) =>
   );
 
 type Options = OptionsOf<typeof define>;
-type GiveUp = (machine: ListedMachine, options: Options) => Promise<void>;
+type MarkLost = (machine: ListedMachine, options: Options) => Promise<void>;
 
 /** The action for each kind of host, or null if the operator cannot mark that kind as lost. */
-const byOperator: Readonly<Record<KindName, GiveUp | null>> = {
+const byOperator: Readonly<Record<KindName, MarkLost | null>> = {
   'key-host': null,
-  'hsm-host': giveUpHsmHost,
+  'hsm-host': markHsmHostLost,
   'tenant-hsm-host': null,
-  'volume-host': giveUpVolumeHost,
+  'volume-host': markVolumeHostLost,
 };
 
-export function registerGiveUp(machine: Command): void {
+export function registerMarkLost(machine: Command): void {
   define(machine).action(async (name, options) =>
-    (await isTenant(options, name)) ? giveUpOwn(name, options) : giveUpAsOperator(name, options),
+    (await isTenant(options, name)) ? markOwnHostLost(name, options) : markLostAsOperator(name, options),
   );
 }
 
-async function giveUpAsOperator(name: string, options: Options): Promise<void> {
+async function markLostAsOperator(name: string, options: Options): Promise<void> {
   const machine = await selectMachine(options.data, name, 'giveUp');
   const { Kind, MachineId, State } = machine;
   const { title, loss } = machineKinds[Kind];
@@ -76,7 +76,7 @@ async function giveUpAsOperator(name: string, options: Options): Promise<void> {
   await giveUp(machine, options);
 }
 
-async function giveUpHsmHost({ MachineId, Names, Connected }: ListedMachine, options: Options) {
+async function markHsmHostLost({ MachineId, Names, Connected }: ListedMachine, options: Options) {
   const { data, json, yes } = options;
   if (Connected) throw new Failure(`The machine ${MachineId} answers, so it is not lost.`);
   const Host = Names.at(-1) ?? MachineId;
@@ -86,11 +86,11 @@ async function giveUpHsmHost({ MachineId, Names, Connected }: ListedMachine, opt
   await confirm(Effects, 'Mark it as lost?', yes);
   const result = await callOperator(data, 'GiveUpHsmHost', { Host });
   if (json) printJson(result);
-  else print(HSM_HOST_GIVEN_UP);
+  else print(HSM_HOST_MARKED_LOST);
 }
 
 /** Marks the volume host as lost. The server itself checks that the host is unreachable. */
-async function giveUpVolumeHost(machine: ListedMachine, options: Options): Promise<void> {
+async function markVolumeHostLost(machine: ListedMachine, options: Options): Promise<void> {
   const { data, json, yes } = options;
   const described = await callOperator(data, 'DescribeVolumeHost', {});
   const { GivenUp, Effects, Disks } = described;
@@ -110,10 +110,10 @@ async function giveUpVolumeHost(machine: ListedMachine, options: Options): Promi
     await callOperator(data, 'GiveUpVolumeHost', {});
   }
   if (json) printJson({ ...described, GivenUp: true });
-  else print(VOLUME_HOST_GIVEN_UP);
+  else print(VOLUME_HOST_MARKED_LOST);
 }
 
-async function giveUpOwn(name: string, options: Options): Promise<void> {
+async function markOwnHostLost(name: string, options: Options): Promise<void> {
   if ((options.request ?? options.by ?? options.reason) !== undefined)
     throw new Failure('A tenant needs no approval of custodians. Leave out --request.', EXIT_USAGE);
   const api = await ApiClient.open(options);
@@ -124,7 +124,7 @@ async function giveUpOwn(name: string, options: Options): Promise<void> {
   for (const cluster of machine.Clusters ?? [])
     effects.push(await lossText(await clientFor(options, cluster), cluster.ClusterId, cluster.HsmIds));
   if (machine.GivenUp === undefined) await confirm(effects, 'Mark it as lost?', options.yes);
-  await giveUpConfirmed(api, machine, options);
+  await markLostConfirmed(api, machine, options);
   if (options.json) printJson({ MachineId });
   else
     print(

@@ -8,7 +8,7 @@ import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { TENANT_MACHINE_PREFIX } from '../../../keys/hsm-host/tenant-machine-id.ts';
 import type { ListedMachine } from '../../../server/operator/machines/list-machines.ts';
 import { findOperatorSocket } from '../../../server/operator/socket.ts';
-import { machineKinds, type Not } from '../../../server/platform/machines/kinds.ts';
+import { machineKinds, type Unsupported } from '../../../server/platform/machines/kinds.ts';
 import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { hasServerVariable } from '../../client/api-profile.ts';
@@ -65,7 +65,8 @@ export async function selectMachine(data: string, name: string, ability: Ability
 
 function requireAbility(kind: KindName, ability: Ability): void {
   const { title, [ability]: declared } = machineKinds[kind];
-  const refusal = ({ not }: Not) => new Failure(`This does not work for the ${title}. ${not}`, EXIT_USAGE);
+  const refusal = ({ not }: Unsupported) =>
+    new Failure(`This does not work for the ${title}. ${not}`, EXIT_USAGE);
   if (declared !== 'yes') throw refusal(declared);
 }
 

@@ -6,7 +6,7 @@ import type { ServedVolumes } from '../../../server/supervisor/serve-volumes.ts'
 import { type Flags, givenFlags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';
-import { addSettingFlags, howToAdmit, type ServeFlag } from '../serve.ts';
+import { addSettingFlags, howToEnroll, type ServeFlag } from '../serve.ts';
 
 /** The caller supplies `start`, which starts the volume host. Its errors are shown to the user. */
 export interface VolumeHostParts {
@@ -21,7 +21,7 @@ export async function runVolumeHost({ start }: VolumeHostParts, flags: Flags): P
   const { version, address, data, stopped } = await start(flags);
   print(
     `Lockholm ${version} keeps volumes at ${address} (data: ${data}).\n\n` +
-      `${howToAdmit(data)}\nAn enrolled server has access to the volumes, and to their keys in transit.`,
+      `${howToEnroll(data)}\nAn enrolled server has access to the volumes, and to their keys in transit.`,
   );
   const problem = await stopped;
   if (problem !== undefined) throw new Failure(problem);

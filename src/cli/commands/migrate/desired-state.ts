@@ -36,7 +36,7 @@ import type { Inventory } from './read/inventory.ts';
 import { aliasesIn, grantName, isPendingDeletion, isReplica, isSymmetric } from './read/keys.ts';
 import type { Identity } from './sides.ts';
 
-export interface Wanted {
+export interface DesiredState {
   /** The item, with the destination's names. */
   readonly item: Item;
   /** The name and the digest of the item at the source. */
@@ -48,7 +48,7 @@ export interface Wanted {
   readonly isSupplied: boolean;
 }
 
-export interface WantedScope extends Translation {
+export interface DesiredScope extends Translation {
   readonly source: Inventory;
   /** The source ARNs of the identities to migrate. */
   readonly chosen: ReadonlySet<string>;
@@ -65,9 +65,9 @@ export interface WantedScope extends Translation {
 class ItemPolicies {
   readonly proposals: Proposal[] = [];
   isSupplied = false;
-  readonly #scope: WantedScope;
+  readonly #scope: DesiredScope;
 
-  constructor(scope: WantedScope) {
+  constructor(scope: DesiredScope) {
     this.#scope = scope;
   }
 
@@ -94,7 +94,7 @@ export function renameItem(name: string, translation: Translation): string {
 }
 
 /** Returns the desired items, translated from the selected items of the source. */
-export function findWanted(scope: WantedScope): readonly Wanted[] {
+export function findDesired(scope: DesiredScope): readonly DesiredState[] {
   const { source, chosen } = scope;
   const keys = new Set(
     ofKind(source.items.values(), 'key').flatMap(({ arn }) => (canMove(arn, scope) ? arn : [])),
@@ -133,7 +133,7 @@ export function findWanted(scope: WantedScope): readonly Wanted[] {
 }
 
 /** Returns whether the copy of a source key is, or will be, in a custom key store. */
-function isInKeyStore(arn: string, scope: WantedScope): boolean {
+function isInKeyStore(arn: string, scope: DesiredScope): boolean {
   const here = scope.keysHere.get(rename(arn, scope));
   return here
     ? here.Origin === 'AWS_CLOUDHSM'
@@ -141,7 +141,7 @@ function isInKeyStore(arn: string, scope: WantedScope): boolean {
 }
 
 /** Whether a key can be migrated. An asymmetric or HMAC key can only if its material was imported. */
-function canMove(arn: string, scope: WantedScope): boolean {
+function canMove(arn: string, scope: DesiredScope): boolean {
   const { source, note, hasKeyStore } = scope;
   const key = source.keys.get(arn) ?? { KeyId: arn };
   if (!isSymmetric(key) && key.Origin !== 'EXTERNAL') {
@@ -159,7 +159,7 @@ function canMove(arn: string, scope: WantedScope): boolean {
  * Translates an item's value, or returns undefined to leave the item out. The result keeps the source's item
  * name.
  */
-function translateItem(item: Item, scope: WantedScope, policies: ItemPolicies): Item | undefined {
+function translateItem(item: Item, scope: DesiredScope, policies: ItemPolicies): Item | undefined {
   const { source, chosen, note } = scope;
   const part = (word: string) => `${item.arn}#${word}`;
   const identityPolicyOf = (subject: string, policy: PolicyJson | undefined) =>
@@ -235,7 +235,7 @@ function translateItem(item: Item, scope: WantedScope, policies: ItemPolicies): 
   }
 }
 
-function translateGrant(item: ItemOf<'grant'>, scope: WantedScope): Item | undefined {
+function translateGrant(item: ItemOf<'grant'>, scope: DesiredScope): Item | undefined {
   const principalOf = (name: string | undefined): string | undefined => {
     if (name === undefined) return undefined;
     const other = otherAccountIn(name, scope);
@@ -275,7 +275,7 @@ export function findSourceKey(
 function translateEncryption(
   item: Item,
   rule: ServerSideEncryptionRule,
-  scope: WantedScope,
+  scope: DesiredScope,
 ): ServerSideEncryptionRule {
   const { KMSMasterKeyID: name, ...algorithm } = rule.ApplyServerSideEncryptionByDefault ?? {
     SSEAlgorithm: 'AES256',

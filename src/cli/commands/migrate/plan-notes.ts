@@ -3,7 +3,7 @@
  * exists at the destination but not at the source.
  */
 import { isObject } from '../../../base/text/json.ts';
-import { admitsMigrator, type Wanted, type WantedScope } from './desired-state.ts';
+import { admitsMigrator, type DesiredScope, type DesiredState } from './desired-state.ts';
 import { type Item, lastPartOf, ofKind, type PolicyJson } from './items.ts';
 import { policiesOf } from './kinds.ts';
 import { mayAllow } from './permissions/compare.ts';
@@ -13,17 +13,17 @@ import { writeProposal } from './permissions/proposals.ts';
 import { isAllow, statementsOf } from './permissions/translate.ts';
 import type { Note } from './problems.ts';
 import { findSettingsLeftOut } from './read/buckets.ts';
-import { forEachInLanes, type Inventory } from './read/inventory.ts';
+import { forEachConcurrently, type Inventory } from './read/inventory.ts';
 import { isSymmetric, keysIn } from './read/keys.ts';
 import type { Sides } from './sides.ts';
 import type { Step } from './steps.ts';
 
-export async function noteLeftOut({ from }: Sides, { source, copies, note }: WantedScope): Promise<void> {
+export async function noteLeftOut({ from }: Sides, { source, copies, note }: DesiredScope): Promise<void> {
   if (from.identity === undefined) note('buckets-only', from.name);
   for (const [name, error] of source.unread)
     note(name.startsWith(keysIn('')) ? 'region-unreadable' : 'unreadable', `${name} (${error})`);
   for (const arn of copies.keys()) note('policy-copied', arn);
-  await forEachInLanes(ofKind(source.items.values(), 'bucket'), async ({ arn, region }) => {
+  await forEachConcurrently(ofKind(source.items.values(), 'bucket'), async ({ arn, region }) => {
     for (const name of await findSettingsLeftOut(from, lastPartOf(arn), region))
       note('setting-left-out', `${arn}: ${name}`);
   });
@@ -35,10 +35,10 @@ export async function noteLeftOut({ from }: Sides, { source, copies, note }: Wan
  */
 export function noteProposals(
   steps: readonly Step[],
-  existing: readonly Wanted[],
-  { note, policyFolder }: WantedScope,
+  existing: readonly DesiredState[],
+  { note, policyFolder }: DesiredScope,
 ): void {
-  const noteAll = (cause: 'needs-policy' | 'needs-policy-in-use', { proposals }: Wanted) => {
+  const noteAll = (cause: 'needs-policy' | 'needs-policy-in-use', { proposals }: DesiredState) => {
     for (const proposal of proposals) {
       const path = writeProposal(policyFolder, proposal);
       note(cause, `${proposal.subject}: ${proposal.obstacles.join(' ')} Proposal: ${path}`);
@@ -53,7 +53,7 @@ export function noteProposals(
       (present ? policiesOf(present).some(isInterim) : verdict !== 'unreadable');
     noteAll(isClosed ? 'needs-policy' : 'needs-policy-in-use', step);
   }
-  for (const wanted of existing) noteAll('needs-policy-in-use', wanted);
+  for (const desired of existing) noteAll('needs-policy-in-use', desired);
 }
 
 /**
@@ -77,7 +77,7 @@ export function noteServiceRoles(steps: readonly Step[], note: Note): void {
 export function noteKeyPolicies(
   steps: readonly Step[],
   outside: readonly string[],
-  { migrator, note, source }: WantedScope,
+  { migrator, note, source }: DesiredScope,
 ): void {
   for (const { item, stage, proposals, sourceName } of steps) {
     if (item.kind !== 'key-policy' || stage !== 'cutover' || proposals.length > 0) continue;
@@ -89,7 +89,7 @@ export function noteKeyPolicies(
   }
 }
 
-interface NewAccess extends Pick<WantedScope, 'migrator' | 'note'> {
+interface NewAccess extends Pick<DesiredScope, 'migrator' | 'note'> {
   readonly here: Inventory;
   readonly steps: readonly Step[];
 }

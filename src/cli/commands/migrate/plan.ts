@@ -6,7 +6,7 @@
 
 import { Failure } from '../../terminal/failure.ts';
 import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
-import { findWanted, renameItem, type WantedScope } from './desired-state.ts';
+import { type DesiredScope, findDesired, renameItem } from './desired-state.ts';
 import { digestOf, type Item } from './items.ts';
 import { hasInterimPolicy } from './kinds.ts';
 import type { MigrateOptions } from './options.ts';
@@ -83,7 +83,7 @@ export async function makePlan(
 
   const { copies, builtIn, stops: versionStops } = await addAwsPolicies(sides, source, chosen);
   const stops = [...findAccountStops(sides), ...(await findOrganizationStops(from)), ...versionStops];
-  const scope: WantedScope = {
+  const scope: DesiredScope = {
     fromAccount: from.identity?.account,
     toAccount: to.identity.account,
     keptAccounts: options.keepAccount ?? [],
@@ -115,14 +115,14 @@ export async function makePlan(
   const phases = findPhases([...renamed, ...here.items.values()], here, records, to.identity);
   const principals = findPrincipals(scope, here, records, phases);
   const listings = renameAll(source.listings);
-  const wanted = findWanted({ ...scope, principals, keysHere: here.keys });
+  const desired = findDesired({ ...scope, principals, keysHere: here.keys });
   const bothSides = {
-    wanted: new Map(wanted.map(({ item }) => [item.name, item])),
+    wanted: new Map(desired.map(({ item }) => [item.name, item])),
     here: here.items,
     builtIn,
   };
   const steps = planSteps({
-    wanted,
+    wanted: desired,
     phases,
     bothSides,
     here,
@@ -155,7 +155,7 @@ export async function makePlan(
   const copied = steps.filter(({ item }) => !existing.has(item.arn));
   noteProposals(
     copied,
-    wanted.filter(({ item }) => lacking.has(item.arn) && item.kind !== 'trust'),
+    desired.filter(({ item }) => lacking.has(item.arn) && item.kind !== 'trust'),
     scope,
   );
   noteServiceRoles(copied, note);
@@ -235,7 +235,7 @@ function isInScope(item: Item, selection: Selection, { region }: MigrateOptions)
 
 /** Returns the source ARNs of the identities that will exist at the destination after this run. */
 function findPrincipals(
-  scope: WantedScope,
+  scope: DesiredScope,
   here: Inventory,
   records: Records,
   { hasCutOver }: Phases,

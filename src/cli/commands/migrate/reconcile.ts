@@ -34,20 +34,20 @@ export type Verdict =
   | 'unreadable';
 
 /** Decides about an item that still follows the source. */
-export function reconcileMirrored({ record, wanted, here, isResource, isStepwise }: Facts): Verdict {
+export function reconcileMirrored({ record, wanted: desired, here, isResource, isStepwise }: Facts): Verdict {
   if (here === undefined) return 'unreadable';
   if (isResource && record === undefined && here !== ABSENT) return 'taken';
-  if (record?.state === 'done' && record.wanted === wanted && record.here === here) return 'nothing';
-  return here === wanted && !(isStepwise && record?.state === 'begun') ? 'record' : 'write';
+  if (record?.state === 'done' && record.wanted === desired && record.here === here) return 'nothing';
+  return here === desired && !(isStepwise && record?.state === 'begun') ? 'record' : 'write';
 }
 
 /** Decides about an item that is in use at the destination. */
-export function reconcileInUse({ record, wanted, here, isResource }: Facts): Verdict {
+export function reconcileInUse({ record, wanted: desired, here, isResource }: Facts): Verdict {
   if (isResource && record === undefined) {
     if (here === undefined) return 'unreadable';
     return here === ABSENT ? 'ask-write' : 'taken';
   }
-  if (isResource && here === ABSENT && wanted !== ABSENT) return 'removed-here';
-  if (wanted === (record?.wanted ?? ABSENT)) return 'nothing';
-  return here === wanted ? 'record' : 'differs';
+  if (isResource && here === ABSENT && desired !== ABSENT) return 'removed-here';
+  if (desired === (record?.wanted ?? ABSENT)) return 'nothing';
+  return here === desired ? 'record' : 'differs';
 }

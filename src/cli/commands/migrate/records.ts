@@ -97,13 +97,13 @@ export class Records {
     const text = this.#values.get(name);
     if (text === undefined) return undefined;
     const record = parseJson(text);
-    const { state, source, wanted, here, isMirror } = isObject(record) ? record : {};
+    const { state, source, wanted: desired, here, isMirror } = isObject(record) ? record : {};
     if (state !== 'begun' && state !== 'done' && state !== 'kept')
       throw new Failure(`The record of ${name} is from another version of Lockholm. Upgrade this command.`);
     return {
       state,
       source: String(source),
-      wanted: String(wanted),
+      wanted: String(desired),
       here: String(here),
       isMirror: isMirror === true,
     };

@@ -7,7 +7,7 @@
  */
 
 import { type Decision, newDecision } from './decisions.ts';
-import type { Wanted } from './desired-state.ts';
+import type { DesiredState } from './desired-state.ts';
 import { ABSENT, digestOf, type Item, ownerOf } from './items.ts';
 import { hasInitialValue, hasInterimPolicy, kinds, policiesOf } from './kinds.ts';
 import { type BothSides, isRevocation } from './permissions/existing.ts';
@@ -23,7 +23,7 @@ import type { Identity } from './sides.ts';
 
 const ADMINISTRATOR = 'arn:aws:iam::aws:policy/AdministratorAccess';
 
-export interface Step extends Wanted {
+export interface Step extends DesiredState {
   readonly verdict: Verdict;
   /** Whether the step is taken before the objects are copied, after them, or only by the cutover. */
   readonly stage: 'early' | 'late' | 'cutover';
@@ -34,7 +34,7 @@ export interface Step extends Wanted {
 }
 
 export interface Comparison {
-  readonly wanted: readonly Wanted[];
+  readonly wanted: readonly DesiredState[];
   readonly here: Inventory;
   readonly records: Records;
   readonly phases: Phases;
@@ -49,19 +49,19 @@ export interface Comparison {
 export function planSteps(comparison: Comparison): readonly Step[] {
   const all = [...comparison.wanted, ...findRemovals(comparison)];
   const resources = new Map<string, Step>();
-  for (const wanted of all)
-    if (ownerOf(wanted.item) === undefined) resources.set(wanted.item.name, planStep(wanted, comparison));
-  const parts = all.flatMap((wanted): Step | readonly Step[] => {
-    const owner = resources.get(ownerOf(wanted.item) ?? '');
+  for (const desired of all)
+    if (ownerOf(desired.item) === undefined) resources.set(desired.item.name, planStep(desired, comparison));
+  const parts = all.flatMap((desired): Step | readonly Step[] => {
+    const owner = resources.get(ownerOf(desired.item) ?? '');
     if (owner === undefined || owner.verdict === 'removed-here' || owner.item.value === undefined) return [];
     const isKept = owner.verdict === 'taken' || comparison.records.get(owner.item.name)?.state === 'kept';
     // A resource that already existed keeps its settings, because the source's policies and lifecycle rules
     // would also apply to its earlier contents.
-    if (isKept && wanted.item.kind !== 'versioning' && wanted.item.kind !== 'lock') return [];
-    const step = planStep(wanted, comparison, owner);
+    if (isKept && desired.item.kind !== 'versioning' && desired.item.kind !== 'lock') return [];
+    const step = planStep(desired, comparison, owner);
     if (step.stage === 'cutover') return [...planClosing(step, owner, comparison.migrator), step];
     // The new bucket will get this setting by default, so write it even if the source has none.
-    const isPreset = owner.present === undefined && kinds[wanted.item.kind].isPreset;
+    const isPreset = owner.present === undefined && kinds[desired.item.kind].isPreset;
     return isPreset && owner.verdict === 'write' ? { ...step, verdict: 'write' } : step;
   });
   return [...resources.values(), ...parts].sort((a, b) => rankOf(a) - rankOf(b));
@@ -90,8 +90,8 @@ function planClosing(step: Step, owner: Step, migrator: Identity): readonly Step
 }
 
 /** Returns the items that an earlier run has copied, and that the source no longer has. */
-function findRemovals({ wanted, here, records, isGone, note }: Comparison): readonly Wanted[] {
-  const names = new Set(wanted.map(({ item }) => item.name));
+function findRemovals({ wanted: desired, here, records, isGone, note }: Comparison): readonly DesiredState[] {
+  const names = new Set(desired.map(({ item }) => item.name));
   return [...here.items.values()].flatMap((item) => {
     if (names.has(item.name) || !records.has(item.name) || !isGone(item)) return [];
     if (item.kind === 'bucket') {
@@ -108,12 +108,12 @@ function findRemovals({ wanted, here, records, isGone, note }: Comparison): read
   });
 }
 
-function planStep(wanted: Wanted, comparison: Comparison, resource?: Step): Step {
+function planStep(desired: DesiredState, comparison: Comparison, resource?: Step): Step {
   const { here, records, phases, migrator, note } = comparison;
-  const { item } = wanted;
+  const { item } = desired;
   const present = here.items.get(item.name);
   const verdict = verdictOf(item, comparison, resource);
-  const isTwin = verdict === 'taken' && canStandIn(present, item, migrator);
+  const isTwin = verdict === 'taken' && canSubstitute(present, item, migrator);
   if (
     isTwin ||
     (records.get(item.name)?.state === 'kept' && item.name === item.arn && resource === undefined)
@@ -129,7 +129,7 @@ function planStep(wanted: Wanted, comparison: Comparison, resource?: Step): Step
   // A key is enabled again before objects are copied under it.
   const waits = isLate && !(item.kind === 'disabled' && item.value === undefined);
   const stage = opens && !phases.cutOver.has(item.arn) ? 'cutover' : waits ? 'late' : 'early';
-  return { ...wanted, verdict, stage, present, decision };
+  return { ...desired, verdict, stage, present, decision };
 }
 
 function verdictOf(item: Item, comparison: Comparison, resource: Step | undefined): Verdict {
@@ -201,7 +201,7 @@ function isInUse(item: Item, { here, records, phases }: Comparison, resource: St
  * key and bucket policies grant to that name. Administrators and the migrating user are exceptions, because
  * an administrator can already act as any user of the account.
  */
-function canStandIn(present: Item | undefined, item: Item, migrator: Identity): boolean {
+function canSubstitute(present: Item | undefined, item: Item, migrator: Identity): boolean {
   if (!isIdentity(item) || digestOf(item.value) !== digestOf(present?.value)) return false;
   if (item.kind !== 'user' && item.kind !== 'role') return true;
   const { attached, inline, groups, boundary } = item.value ?? {};

@@ -18,7 +18,7 @@ import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { progressLine, readableSize } from '../../terminal/progress.ts';
-import { describeOrder, stateWords, tallyWords } from './show.ts';
+import { describeOrder, stateText, tallyText } from './show.ts';
 
 const POLL_MS = 100;
 const POLL_MOST_MS = 2000;
@@ -32,7 +32,7 @@ export async function waitForArchive(data: string, id: string) {
     for (let pause = POLL_MS; ; pause = Math.min(pause * 1.5, POLL_MOST_MS)) {
       const order = await describeOrder(data, id);
       if (order.Archive !== undefined) return order.Archive;
-      const state = `Order ${id} is ${stateWords(order)}`;
+      const state = `Order ${id} is ${stateText(order)}`;
       if (order.State !== 'approved') throw new Failure(`${state}. It has no archive.`);
       if (order.Failure) throw new Failure(`${state}. The server retries, and needs no new approval.`);
       line.show(state);
@@ -52,7 +52,7 @@ export async function collectArchive(data: string, id: string, request: string):
   const path = join(dirname(request), `order-${id}.tar.age`);
   try {
     const archive = await waitForArchive(data, id);
-    print(`Order ${id} is produced. Items: ${tallyWords(archive)}.`);
+    print(`Order ${id} is produced. Items: ${tallyText(archive)}.`);
     if (request === '-') return print(`To get the archive: ${byHand}`);
     await saveArchive(data, id, path);
     print(`Give ${path} to the authority, and separately its SHA-256: ${archive.Sha256}`);

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { print, printJson, printTable } from '../../terminal/output.ts';
-import { noticeWords } from './show.ts';
+import { noticeText } from './show.ts';
 
 export const listOrders = (data: string) => callOperator(data, 'ListAllOrders', {});
 
@@ -21,7 +21,7 @@ export function registerList(orders: Command): void {
         each.Opened.slice(0, 10),
         each.AccountId,
         each.State,
-        noticeWords(each),
+        noticeText(each),
         each.Authority,
       ]),
     );

@@ -28,17 +28,17 @@ export async function showOrder(id: string, { data, json }: ServerOptions): Prom
     return printJson({ ...order, ...(List && { Items: await Array.fromAsync(listItems(data, id)) }) });
   printFacts([
     ['Order', order.OrderId],
-    ['State', stateWords(order)],
+    ['State', stateText(order)],
     ['Account', order.AccountId],
     ['Authority', `${order.Authority}, under ${order.Law} law`],
     ['Basis', order.Basis],
     ['Document', order.DocumentHash],
     ['Recipient', order.Recipient],
     ['Scope', ...order.Scope],
-    ['Notice', noticeWords(order)],
-    ['List', ...(List ? [tallyWords(List), List.Sha256] : ['not shown without approval'])],
+    ['Notice', noticeText(order)],
+    ['List', ...(List ? [tallyText(List), List.Sha256] : ['not shown without approval'])],
     ['Approvals', ...order.Actions],
-    ['Archive', ...(Archive ? [tallyWords(Archive), Archive.Sha256] : [])],
+    ['Archive', ...(Archive ? [tallyText(Archive), Archive.Sha256] : [])],
   ]);
   if (List === undefined) return;
   print('');
@@ -59,10 +59,10 @@ async function* listItems(data: string, OrderId: string): AsyncGenerator<ItemDes
   } while (page.Next !== undefined);
 }
 
-export const tallyWords = ({ Content, Bytes, Statements }: NonNullable<OrderDescription['List']>): string =>
+export const tallyText = ({ Content, Bytes, Statements }: NonNullable<OrderDescription['List']>): string =>
   `${Content} with content (${readableSize(Bytes)}), ${Statements} with a statement`;
 
-export function stateWords({ State, Rejection, Failure, BytesWritten = 0, List, Archive }: OrderDescription) {
+export function stateText({ State, Rejection, Failure, BytesWritten = 0, List, Archive }: OrderDescription) {
   if (Rejection !== undefined) return `rejected: ${Rejection}`;
   if (Failure !== undefined) return `failing: ${Failure}`;
   if (State === 'approved' && List)
@@ -70,7 +70,7 @@ export function stateWords({ State, Rejection, Failure, BytesWritten = 0, List, 
   return Archive?.IsStored === false ? 'produced, archive no longer here' : State;
 }
 
-export function noticeWords({ State, Actions, Noticed, NoticeDate }: OrderDescription): string {
+export function noticeText({ State, Actions, Noticed, NoticeDate }: OrderDescription): string {
   if (Noticed !== undefined) return `given ${Noticed}`;
   if (State === 'rejected' && Actions.length === 0) return 'none';
   return NoticeDate === undefined ? 'on approval' : `delayed until ${NoticeDate}`;

@@ -11,7 +11,7 @@ import { Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { addBucketOptions, addSealOptions, type BackupSettings } from '../backup/bucket.ts';
-import { findHoldStep } from './recovery-mode.ts';
+import { findRecoveryModeStep } from './recovery-mode.ts';
 import type { Step } from './step.ts';
 import { addDecisionOptions, findSteps } from './steps.ts';
 
@@ -35,7 +35,7 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
         (json || options.request ? printNotice : print)(`${step.finding}\n${step.remedy}\n`);
       };
       const stop = () => new Failure('Nothing has changed. To continue, repeat this command with --yes.');
-      const hold = await findHoldStep(data, keep, self, settings);
+      const hold = await findRecoveryModeStep(data, keep, self, settings);
       if (hold !== undefined) {
         show(hold);
         if (!yes) throw stop();

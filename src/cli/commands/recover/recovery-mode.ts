@@ -1,7 +1,8 @@
 /**
- * The first step of `lockholm recover`, which ends recovery mode. A server enters that mode (a `Hold`) if its
- * data may have been rolled back. The operator either rolls the data forward from the backup, or keeps it as
- * it is. The server then runs, but changes nothing outside its own data until the later steps are approved.
+ * The first step of `lockholm recover`, which ends recovery mode. A server enters that mode (a
+ * `RecoveryMode`) if its data may have been rolled back. The operator either rolls the data forward from the
+ * backup, or keeps it as it is. The server then runs, but changes nothing outside its own data until the
+ * later steps are approved.
  */
 
 import { existsSync } from 'node:fs';
@@ -10,7 +11,12 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { randomUUID } from '../../../base/crypto/random.ts';
-import { choicePath, pendingRestorePath, replacedPath, storePath } from '../../../base/files/data-files.ts';
+import {
+  pendingRestorePath,
+  recoveryChoicePath,
+  replacedPath,
+  storePath,
+} from '../../../base/files/data-files.ts';
 import { openDataFolder } from '../../../base/files/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
@@ -21,8 +27,8 @@ import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
 import { isHeld, keepHeldData } from '../../../server/backup/stored-recovery-mode.ts';
 import { isRowsChanged } from '../../../server/platform/audit/fresh-rows/entries.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
-import type { Choice, Hold } from '../../../server/recovery/recovery-mode.ts';
-import { askServer, OperatorFailure } from '../../client/operator-client.ts';
+import type { Choice, RecoveryMode } from '../../../server/recovery/recovery-mode.ts';
+import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { progressLine, readableSize } from '../../terminal/progress.ts';
@@ -44,8 +50,8 @@ const FORWARD =
   'A new log then begins: sessions end, witnesses need its key, and each tenant’s check fails until it is run with --accept-loss.';
 
 /** Returns the cause of recovery mode, or `serving`, or `silent` if the server does not respond. */
-const askForHold = (data: string): Promise<Hold | 'serving' | 'silent'> =>
-  askServer(data, 'DescribeRecovery', {}).then(
+const fetchRecoveryMode = (data: string): Promise<RecoveryMode | 'serving' | 'silent'> =>
+  callOperatorIfRunning(data, 'DescribeRecovery', {}).then(
     (answer) => (answer === undefined ? 'silent' : 'serving'),
     (error: unknown) => (error instanceof OperatorFailure && error.hold) || Promise.reject(error),
   );
@@ -53,7 +59,7 @@ const askForHold = (data: string): Promise<Hold | 'serving' | 'silent'> =>
 /**
  * Returns the step that ends recovery mode, or undefined if none is needed. `keeps` is the value of `--keep`.
  */
-export async function findHoldStep(
+export async function findRecoveryModeStep(
   data: string,
   keeps: boolean,
   command: Command,
@@ -67,7 +73,7 @@ export async function findHoldStep(
       'This server is not in recovery mode. Run lockholm recover without --keep, or start it with another repository.',
       EXIT_USAGE,
     );
-  const hold = await askForHold(data);
+  const hold = await fetchRecoveryMode(data);
   if (hold === 'silent' && keeps) return keepAtNextStart(data);
   if (typeof hold === 'string') return undefined;
   const { reason: finding, forward, isNode } = hold;
@@ -113,13 +119,13 @@ const keepAtNextStart = (data: string): Step => ({
 
 async function choose(data: string, way: Choice['way']): Promise<void> {
   using _owner = actAsOwner(data);
-  await replaceFileDurably(choicePath(data), `${JSON.stringify({ id: randomUUID(), way })}\n`, 0o600);
+  await replaceFileDurably(recoveryChoicePath(data), `${JSON.stringify({ id: randomUUID(), way })}\n`, 0o600);
 }
 
 async function restoreBeside(
   data: string,
-  { hasBucket }: Hold,
-  { repository: backup, point }: NonNullable<Hold['forward']>,
+  { hasBucket }: RecoveryMode,
+  { repository: backup, point }: NonNullable<RecoveryMode['forward']>,
   command: Command,
   settings: BackupSettings,
 ): Promise<void> {
@@ -188,8 +194,8 @@ async function countUndone(data: string, restored: string): Promise<number> {
 /** Resolves with true when the server answers again. */
 async function waitForServer(data: string): Promise<true> {
   for (let heard = performance.now(); performance.now() - heard < SILENT_MS; await delay(POLL_MS)) {
-    const isPending = existsSync(choicePath(data)) || isReplacing(data);
-    const hold = await askForHold(data).catch(() => 'silent' as const);
+    const isPending = existsSync(recoveryChoicePath(data)) || isReplacing(data);
+    const hold = await fetchRecoveryMode(data).catch(() => 'silent' as const);
     if (hold === 'serving') return true;
     if (hold === 'silent') continue;
     if (!isPending && hold.failure !== undefined)

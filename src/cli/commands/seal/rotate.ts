@@ -7,7 +7,7 @@ import type { Command } from 'commander';
 import type { SealState } from '../../../keys/seal/state.ts';
 import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
-import { askServer, callOperator } from '../../client/operator-client.ts';
+import { callOperator, callOperatorIfRunning } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
@@ -110,7 +110,7 @@ async function waitForRotation(data: string): Promise<SealState> {
 /** Returns the server's status once it serves requests and no rotation runs. Rejects with Failure. */
 export async function waitUntilServing(data: string): Promise<OperatorOutput<'GetStatus'>> {
   for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
-    const status = await askServer(data, 'GetStatus', {}).catch(() => undefined);
+    const status = await callOperatorIfRunning(data, 'GetStatus', {}).catch(() => undefined);
     if (status?.SealState.Rotating === false && status.Endpoint !== '') return status;
   }
   throw new Failure(

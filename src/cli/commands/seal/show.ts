@@ -2,7 +2,7 @@
  * `lockholm seal show`: prints the state of the seal, its unseal methods (slots), and recommended actions.
  */
 import type { Command } from 'commander';
-import { type SealState, type SlotState, slotInWords, waitingFor } from '../../../keys/seal/state.ts';
+import { type SealState, type SlotState, slotDescription, waitingFor } from '../../../keys/seal/state.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_FAILURE } from '../../terminal/failure.ts';
@@ -34,7 +34,7 @@ function showSeal(state: SealState, ...more: readonly string[]): void {
 }
 
 export const slotText = (slot: SlotState): string =>
-  `${slot.Id}: ${slotInWords(slot)}${slot.OffDisk ? '; declared off the disk' : ''}`;
+  `${slot.Id}: ${slotDescription(slot)}${slot.OffDisk ? '; declared off the disk' : ''}`;
 
 /** Returns the actions that the operator should take for this seal, one line for each. */
 export function sealAdvice({ Slots, RemovedSlots, Retired, Generation, Next }: SealState): readonly string[] {

@@ -74,28 +74,28 @@ export const template: Argument<Template> = {
 };
 
 /** An attribute that the application asks for. A `capacity` of 0 asks only for its size. */
-export interface Wanted {
+export interface RequestedAttribute {
   readonly type: number;
   readonly capacity: number;
   /** The buffers for the attributes of a nested template. */
-  readonly nested: readonly Wanted[];
+  readonly nested: readonly RequestedAttribute[];
 }
 
-const readWanted = (reader: Reader, canNest: boolean): readonly Wanted[] =>
+const readRequestedAttributes = (reader: Reader, canNest: boolean): readonly RequestedAttribute[] =>
   readList(reader, () => {
     const type = reader.u32();
     const capacity = reader.u32();
     const hasNested = canNest && capacity > 0 && kindOf(type) === 'template';
-    return { type, capacity, nested: hasNested ? readWanted(reader, false) : [] };
+    return { type, capacity, nested: hasNested ? readRequestedAttributes(reader, false) : [] };
   });
 
-export const wanted: Argument<readonly Wanted[]> = {
+export const wanted: Argument<readonly RequestedAttribute[]> = {
   signature: 'fA',
-  read: (reader, version) => readWanted(reader, version > 0),
+  read: (reader, version) => readRequestedAttributes(reader, version > 0),
 };
 
 /** A requested attribute with its value, or with the error code that explains why it has none. */
-export interface Found extends Wanted {
+export interface Found extends RequestedAttribute {
   readonly value: Uint8Array | ResultName;
 }
 

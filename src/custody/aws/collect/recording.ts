@@ -52,7 +52,7 @@ export interface AwsReply {
  */
 export type SendToAws = (request: AwsRequest) => Promise<unknown>;
 
-export interface RecordingHead {
+export interface RecordingHeader {
   /** The start of the run, in ISO 8601. */
   readonly at: string;
   readonly isDemo: boolean;
@@ -70,14 +70,14 @@ const identify = ({ account, region, call, input }: Identity): string =>
 
 /** A cache of AWS responses that can be saved to a file and replayed. */
 export class Recording {
-  readonly head: RecordingHead;
+  readonly head: RecordingHeader;
   readonly #send: SendToAws | undefined;
   readonly #replies = new Map<string, AwsReply | Promise<AwsReply>>();
   readonly #probes = new Map<string, Promise<string | undefined>>();
   readonly #silentRegions = new Map<string, string>();
 
   /** Without `send`, a call that is not recorded fails. */
-  constructor(head: RecordingHead, send?: SendToAws) {
+  constructor(head: RecordingHeader, send?: SendToAws) {
     this.head = head;
     this.#send = send;
   }
@@ -138,7 +138,7 @@ export class Recording {
   }
 }
 
-function parseHead({ at, isDemo, accounts }: Record<string, unknown>): RecordingHead {
+function parseHead({ at, isDemo, accounts }: Record<string, unknown>): RecordingHeader {
   const time = keepFields('time', at);
   if (
     typeof time !== 'string' ||

@@ -3,12 +3,12 @@
  * regressions. Uncertainty never hides a regression: anything that the baseline could not read counts as new,
  * and anything that the current report cannot read never counts as improved.
  */
-import { type Level, levelWords } from '../../levels.ts';
+import { type Level, levelText } from '../../levels.ts';
 import { protections } from '../collect/keys.ts';
 import type { AccountSurvey } from '../collect/survey.ts';
-import { protectionWords } from './encryption-setups.ts';
+import { protectionText } from './encryption-setups.ts';
 import { type AwsFinding, type FindingKind, resourceName } from './findings.ts';
-import { type AwsInventory, hasUnknownKeys, type JudgedResource } from './inventory.ts';
+import { type AwsInventory, type EvaluatedResource, hasUnknownKeys } from './inventory.ts';
 
 const changeKinds = ['worse', 'new', 'better', 'gone'] as const;
 
@@ -46,10 +46,10 @@ export function compareReports(before: ComparedReport, now: ComparedReport): Com
 }
 
 function compareResources(before: ComparedReport, now: ComparedReport): readonly Change[] {
-  const identify = ({ kind, arn }: JudgedResource) => `${kind} ${arn}`;
+  const identify = ({ kind, arn }: EvaluatedResource) => `${kind} ${arn}`;
   const earlier = new Map(before.resources.map((each) => [identify(each), each]));
-  const words = ({ protection }: JudgedResource) => protectionWords[protection].name;
-  const describe = (change: Change['change'], each: JudgedResource, was?: JudgedResource): Change => ({
+  const words = ({ protection }: EvaluatedResource) => protectionText[protection].name;
+  const describe = (change: Change['change'], each: EvaluatedResource, was?: EvaluatedResource): Change => ({
     change,
     arn: each.arn,
     text: `${resourceName(each)}: ${words(each)}${was ? ` (before: ${words(was)})` : ''}.`,
@@ -66,7 +66,7 @@ function compareResources(before: ComparedReport, now: ComparedReport): readonly
       return describe('worse', each, was);
     return isComplete && each.protection !== 'unknown' ? describe('better', each, was) : [];
   });
-  const isExamined = ({ account, region }: JudgedResource) =>
+  const isExamined = ({ account, region }: EvaluatedResource) =>
     now.accounts.some(({ id, regions }) => id === account && regions.includes(region));
   const gone = isComplete ? [...earlier.values()].filter(isExamined) : [];
   return [...changed, ...gone.map((each) => describe('gone', each))];
@@ -76,13 +76,13 @@ function compareResources(before: ComparedReport, now: ComparedReport): readonly
  * Whether AWS now holds the resource's data key. That happens without a change of KMS key if the disk, or one
  * that shares its data key, is attached.
  */
-const isNewlyHeld = (was: JudgedResource, now: JudgedResource): boolean =>
+const isNewlyHeld = (was: EvaluatedResource, now: EvaluatedResource): boolean =>
   now.possible === 'for-ever' && was.possible !== 'for-ever';
 
-const describeHolding = (was: JudgedResource, now: JudgedResource): Change => ({
+const describeHolding = (was: EvaluatedResource, now: EvaluatedResource): Change => ({
   change: 'worse',
   arn: now.arn,
-  text: `${resourceName(now)}: AWS holds its data key (before: ${levelWords(was.possible)}).`,
+  text: `${resourceName(now)}: AWS holds its data key (before: ${levelText(was.possible)}).`,
   level: now.possible,
 });
 

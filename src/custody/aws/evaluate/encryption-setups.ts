@@ -29,7 +29,7 @@ import type { DataKeyState } from './held-keys.ts';
  * A kind of protection. `in-front` is client-side encryption on your own machine. AWS's API cannot show it,
  * so it appears only in recommendations.
  */
-export type Arrangement = Protection | 'in-front';
+export type EncryptionSetup = Protection | 'in-front';
 
 export interface TwoLevels {
   /** The level of what is technically possible. It decides the exit code. */
@@ -65,7 +65,7 @@ const heldDataKey: readonly FactWithoutBasis[] = [
 
 const serverSide: readonly FactWithoutBasis[] = [uses(KMS), { fact: 'passes', process: SERVICE, key }];
 
-const arrangements: Readonly<Record<Exclude<Arrangement, 'unknown'>, readonly FactWithoutBasis[]>> = {
+const arrangements: Readonly<Record<Exclude<EncryptionSetup, 'unknown'>, readonly FactWithoutBasis[]>> = {
   // Unencrypted data is modelled as data whose key is stored in plaintext on the same disk.
   none: [
     { fact: 'place', place: 'disk', kind: 'disk', host: SERVICE },
@@ -118,7 +118,7 @@ const machines: readonly FactWithoutBasis[] = [
 const actor: Actor = { id: AWS, kind: 'host-provider', parties: [AWS], isOperators: false };
 const judged = new Map<string, Level>();
 
-function levelWith(arrangement: Arrangement, dataKey: DataKeyState, sealed: readonly string[]): Level {
+function levelWith(arrangement: EncryptionSetup, dataKey: DataKeyState, sealed: readonly string[]): Level {
   // An external key is the best case in KMS. If AWS has permanent access even then, the actual key does not
   // matter.
   if (arrangement === 'unknown')
@@ -147,8 +147,8 @@ function levelWith(arrangement: Arrangement, dataKey: DataKeyState, sealed: read
  * Returns the two levels for data that a service stores under this arrangement. With `noOperators: 'stated'`,
  * the result also applies to the key itself.
  */
-export function judgeArrangement(
-  arrangement: Arrangement,
+export function evaluateEncryptionSetup(
+  arrangement: EncryptionSetup,
   noOperators?: KindFacts['noOperators'],
   dataKey: DataKeyState = 'not held',
 ): TwoLevels {
@@ -159,7 +159,7 @@ export function judgeArrangement(
   return { possible: levelWith(arrangement, dataKey, []), ifStatementsHold: noOperators ? stated : open };
 }
 
-export interface ProtectionWords {
+export interface ProtectionText {
   readonly name: string;
   /** Who has the key material? */
   readonly material: string;
@@ -183,7 +183,7 @@ const inKms = {
  */
 const BY_DELETING = 'Only by asking AWS to delete the data';
 
-export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {
+export const protectionText: Readonly<Record<Protection, ProtectionText>> = {
   none: {
     name: 'Not encrypted',
     material: 'There is no key',

@@ -6,9 +6,9 @@ import type { Topic } from '../collect/calls.ts';
 import type { Opening } from '../collect/external-principals.ts';
 import type { Access, KeyRisk } from '../collect/keys.ts';
 import type { AccountSurvey, AwsRole } from '../collect/survey.ts';
-import { cheapWayFinder } from './hsm-export.ts';
-import type { AwsInventory, JudgedKey, JudgedResource } from './inventory.ts';
-import { stakeOf } from './moves.ts';
+import { hsmExportFinder } from './hsm-export.ts';
+import type { AwsInventory, EvaluatedKey, EvaluatedResource } from './inventory.ts';
+import { weightOf } from './moves.ts';
 
 export const findingKinds = [
   'cheap-way',
@@ -90,7 +90,7 @@ export interface AwsFinding {
   readonly data: readonly { readonly name: string; readonly arn: string }[];
 }
 
-export const resourceName = ({ kind, name }: JudgedResource): string => `${kind} ${name}`;
+export const resourceName = ({ kind, name }: EvaluatedResource): string => `${kind} ${name}`;
 
 /** Returns the findings in the order of `rankFindings`. */
 export function collectFindings(
@@ -106,9 +106,9 @@ export function collectFindings(
   const under = (...arns: readonly string[]) =>
     arns.flatMap((key) => byKey.get(key) ?? []).map(({ name, arn }) => ({ name, arn }));
 
-  const findCheapWay = cheapWayFinder(backups, events);
-  const ofImport = (key: JudgedKey): AwsFinding => {
-    const signs = findCheapWay(key);
+  const findHsmExport = hsmExportFinder(backups, events);
+  const ofImport = (key: EvaluatedKey): AwsFinding => {
+    const signs = findHsmExport(key);
     const about = { arn: key.arn, data: under(key.arn), causes: [], isDoubtful: false };
     if (signs === undefined)
       return { ...about, kind: 'imported', text: `Key ${key.name} has imported key material.`, evidence: [] };
@@ -159,9 +159,9 @@ function rolesOf(surveys: readonly AccountSurvey[]): readonly AwsRole[] {
  */
 function rankFindings(
   found: readonly AwsFinding[],
-  resources: readonly JudgedResource[],
+  resources: readonly EvaluatedResource[],
 ): readonly AwsFinding[] {
-  const weights = new Map(resources.map((each) => [each.arn, stakeOf(each)]));
+  const weights = new Map(resources.map((each) => [each.arn, weightOf(each)]));
   const weigh = (findings: readonly AwsFinding[]) => {
     const arns = new Set(findings.flatMap((each) => [each, ...each.data].map(({ arn }) => arn)));
     return [...arns].reduce((sum, arn) => sum + (weights.get(arn) ?? 0), 0);
@@ -179,7 +179,11 @@ function rankFindings(
     );
 }
 
-const ofRisk = ({ arn, name }: JudgedKey, { what, on }: KeyRisk, data: AwsFinding['data']): AwsFinding => ({
+const ofRisk = (
+  { arn, name }: EvaluatedKey,
+  { what, on }: KeyRisk,
+  data: AwsFinding['data'],
+): AwsFinding => ({
   kind: 'key-at-risk',
   arn,
   text: `Key ${name} ${what}${on ? ` on ${on}` : ''}.`,

@@ -9,7 +9,7 @@
 import type { HsmBackup, TrailEvent } from '../collect/hsms.ts';
 import { type AwsKey, keyIdOf } from '../collect/keys.ts';
 
-export interface CheapWaySigns {
+export interface HsmExportSigns {
   /** A phrase that follows the key's name, and names the cluster that fits best. */
   readonly summary: string;
   readonly evidence: readonly string[];
@@ -23,10 +23,10 @@ const minute = (time: string): string => `${time.slice(0, 16).replace('T', ' ')}
  * Returns a function that finds the evidence for an imported key. That function returns undefined if the
  * import itself is the only evidence.
  */
-export function cheapWayFinder(
+export function hsmExportFinder(
   backups: readonly HsmBackup[],
   events: readonly TrailEvent[],
-): (key: AwsKey) => CheapWaySigns | undefined {
+): (key: AwsKey) => HsmExportSigns | undefined {
   const imports = Map.groupBy(
     events.filter(({ name }) => name === 'ImportKeyMaterial'),
     ({ target }) => keyIdOf(target),

@@ -18,15 +18,17 @@ import {
 } from '../collect/keys.ts';
 import type { FoundResource, KeySetting } from '../collect/kind.ts';
 import type { AccountSurvey } from '../collect/survey.ts';
-import { judgeArrangement, type TwoLevels } from './encryption-setups.ts';
+import { evaluateEncryptionSetup, type TwoLevels } from './encryption-setups.ts';
 import { type DataKeyState, dataKeyStates } from './held-keys.ts';
 
-export interface JudgedKey extends AwsKey, TwoLevels {
+export interface EvaluatedKey extends AwsKey, TwoLevels {
   /** Its first alias, or else its id. */
   readonly name: string;
 }
 
-export interface JudgedResource extends Omit<FoundResource, 'settings' | 'noOperators' | 'usage'>, TwoLevels {
+export interface EvaluatedResource
+  extends Omit<FoundResource, 'settings' | 'noOperators' | 'usage'>,
+    TwoLevels {
   /** If the resource has several keys, this is the weakest protection among them. */
   readonly protection: Protection;
   /** The ARNs of its keys, or their names if they were not found. */
@@ -38,8 +40,8 @@ export interface JudgedResource extends Omit<FoundResource, 'settings' | 'noOper
 }
 
 export interface AwsInventory {
-  readonly keys: readonly JudgedKey[];
-  readonly resources: readonly JudgedResource[];
+  readonly keys: readonly EvaluatedKey[];
+  readonly resources: readonly EvaluatedResource[];
   readonly gaps: readonly Gap[];
 }
 
@@ -75,13 +77,13 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
   };
   const listed = surveys.flatMap((survey) => survey.resources);
   const dataKeyOf = dataKeyStates(listed, gaps);
-  const resources = listed.map((resource): JudgedResource => {
+  const resources = listed.map((resource): EvaluatedResource => {
     const { settings, noOperators, usage: _, ...rest } = resource;
     const dataKey = dataKeyOf(resource);
     const found = settings.map((setting) => resolve(setting, resource));
     const protection = protections.find((each) => found.some((one) => one.protection === each)) ?? 'unknown';
     const named = [...new Set(found.flatMap(({ key }) => key ?? []))];
-    const levels = judgeArrangement(protection, noOperators, dataKey);
+    const levels = evaluateEncryptionSetup(protection, noOperators, dataKey);
     // An unknown key may be weaker than all known ones.
     const isDoubtful = levels.ifStatementsHold === 'no' && found.some((one) => one.protection === 'unknown');
     // A bucket whose default key is deleted may still have older objects under other keys.
@@ -100,7 +102,7 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
       ...(isDoubtful && { ifStatementsHold: 'not-known' }),
     };
   });
-  const judgedKeys = keys.map((key): JudgedKey => {
+  const evaluatedKeys = keys.map((key): EvaluatedKey => {
     const hasUnseenReplica = key.replicas.some((arn) => !byName.has(arn));
     if (hasUnseenReplica) addGap(key, 'access', 'A key has a replica that was not examined');
     const access = key.access && { ...key.access, isComplete: key.access.isComplete && !hasUnseenReplica };
@@ -108,14 +110,14 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
       ...key,
       access,
       name: key.aliases[0] ?? keyIdOf(key.arn),
-      ...judgeArrangement(key.protection, 'stated'),
+      ...evaluateEncryptionSetup(key.protection, 'stated'),
     };
   });
   const distinct = new Map(
     addUnresolved(joinGaps(gaps), unresolved).map((gap) => [JSON.stringify(gap), gap]),
   );
   return {
-    keys: judgedKeys.sort(worstFirst),
+    keys: evaluatedKeys.sort(worstFirst),
     resources: resources.sort(worstFirst),
     gaps: [...distinct].sort(([a], [b]) => compareText(a, b)).map(([, gap]) => gap),
   };

@@ -7,8 +7,8 @@ import type { Level } from '../../levels.ts';
 import { prices } from '../../prices.ts';
 import { type Protection, protections } from '../collect/keys.ts';
 import type { KindName } from '../collect/lifetimes.ts';
-import { judgeArrangement } from './encryption-setups.ts';
-import type { JudgedResource } from './inventory.ts';
+import { evaluateEncryptionSetup } from './encryption-setups.ts';
+import type { EvaluatedResource } from './inventory.ts';
 import { MIGRATE_COMMAND } from './remediations.ts';
 import { offersKeyStore } from './sources.ts';
 
@@ -66,9 +66,9 @@ const kinds: Readonly<Record<KindName, readonly [weight: number, step?: string]>
 };
 
 /** Returns the weight of the data in a resource. Weights can be added. */
-export const stakeOf = ({ kind }: JudgedResource): number => kinds[kind][0];
+export const weightOf = ({ kind }: EvaluatedResource): number => kinds[kind][0];
 
-export interface Move extends Pick<JudgedResource, 'kind' | 'name' | 'arn' | 'account' | 'region'> {
+export interface Move extends Pick<EvaluatedResource, 'kind' | 'name' | 'arn' | 'account' | 'region'> {
   readonly from: Protection;
   readonly to: 'external' | 'in-front';
   readonly step: string;
@@ -95,14 +95,14 @@ export interface MovePlan {
 
 const TO_OWN_SERVER = `Copy the bucket to a Lockholm server outside AWS with ${MIGRATE_COMMAND}, then delete all object versions on AWS. Only new objects can get the answer "No", because AWS may have kept the existing ones.`;
 
-function planMove(resource: JudgedResource): Move | Unmoved {
+function planMove(resource: EvaluatedResource): Move | Unmoved {
   const { kind, name, arn, account, region, protection: from, dataKey, obstacle } = resource;
   const [, step] = kinds[kind];
   if (step === undefined || dataKey === 'held')
     return { arn, because: 'AWS holds the data key while the data is in use' };
   if (obstacle) return { arn, because: obstacle };
   // Each step creates a new data key, so it does not matter if an unlisted resource shares the old one.
-  const becomes = judgeArrangement('external').possible;
+  const becomes = evaluateEncryptionSetup('external').possible;
   const move = { kind, name, arn, account, region, from };
   if (offersKeyStore(arn.split(':')[1] ?? '', 'external'))
     return { ...move, to: 'external', step: step.replace('KEY', 'an XKS key'), becomes };
@@ -114,13 +114,13 @@ function planMove(resource: JudgedResource): Move | Unmoved {
  * Plans a move for each resource to which AWS has permanent access. Moves are sorted by weight, then by
  * weakest protection, and then by whether there is external access.
  */
-export function planMoves(resources: readonly JudgedResource[]): MovePlan {
-  const isShared = ({ access }: JudgedResource) => Number(Boolean(access?.openings.length));
+export function planMoves(resources: readonly EvaluatedResource[]): MovePlan {
+  const isShared = ({ access }: EvaluatedResource) => Number(Boolean(access?.openings.length));
   const planned = resources
     .filter(({ possible }) => possible === 'for-ever')
     .sort(
       (a, b) =>
-        stakeOf(b) - stakeOf(a) ||
+        weightOf(b) - weightOf(a) ||
         protections.indexOf(a.protection) - protections.indexOf(b.protection) ||
         isShared(b) - isShared(a),
     )

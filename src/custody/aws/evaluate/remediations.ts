@@ -4,10 +4,10 @@
 
 import type { Level } from '../../levels.ts';
 import { HOURS_PER_YEAR, prices } from '../../prices.ts';
-import { judgeArrangement } from './encryption-setups.ts';
+import { evaluateEncryptionSetup } from './encryption-setups.ts';
 import { offersKeyStore } from './sources.ts';
 
-export interface AwsRemedy {
+export interface AwsRemediation {
   readonly title: string;
   readonly what: string;
   /** The answer level for data that is re-encrypted in this way. */
@@ -48,12 +48,12 @@ const guardrail = {
 export const priceNote = `Prices are AWS's list prices for us-east-1 of ${prices.key.read}, without requests. The price of an HSM comes from secondary sources. Check the current prices before you decide.`;
 
 /** Returns the remedies that at least one of the partitions offers. */
-export const remedies = (partitions: readonly string[]): readonly AwsRemedy[] =>
-  allRemedies().filter(({ store }) => !store || partitions.some((each) => offersKeyStore(each, store)));
+export const remedies = (partitions: readonly string[]): readonly AwsRemediation[] =>
+  allRemediations().filter(({ store }) => !store || partitions.some((each) => offersKeyStore(each, store)));
 
 export const MIGRATE_COMMAND = 'lockholm migrate --from PROFILE';
 
-const allRemedies = (): readonly AwsRemedy[] => [
+const allRemediations = (): readonly AwsRemediation[] => [
   {
     title: 'Migrate buckets and application keys to Lockholm',
     what: `${MIGRATE_COMMAND} copies buckets, keys and permissions to your own server, which can still decrypt the ciphertexts that your applications have stored. AWS cannot read data that is written there afterwards.`,
@@ -74,7 +74,7 @@ const allRemedies = (): readonly AwsRemedy[] => [
     title: 'Keep keys in a CloudHSM key store',
     what: 'The key material stays in HSMs that AWS hosts for you.',
     store: 'cloudhsm',
-    becomes: judgeArrangement('cloudhsm').possible,
+    becomes: evaluateEncryptionSetup('cloudhsm').possible,
     price: `${dollars((STORE_HSMS * prices.hsm.usd * HOURS_PER_YEAR) / 12)} a month for two HSMs in each Region, and ${perKey}`,
     doesNotStop:
       'AWS can still use the key, and can keep that ability permanently by restoring a backup of the HSMs. AWS services still see the plaintext.',
@@ -83,7 +83,7 @@ const allRemedies = (): readonly AwsRemedy[] => [
     title: 'Use Lockholm as an external key store (XKS)',
     what: 'The key material stays on your machine, where you see each call and can refuse it.',
     store: 'external',
-    becomes: judgeArrangement('external').possible,
+    becomes: evaluateEncryptionSetup('external').possible,
     price: `${perKey}, plus your own server, on which all data under those keys depends`,
     doesNotStop:
       'AWS can use the key until you revoke its access, and AWS services still see the plaintext. Volumes and databases are not protected, because AWS holds their data keys. While the XKS proxy is down, your data is unavailable.',
@@ -92,7 +92,7 @@ const allRemedies = (): readonly AwsRemedy[] => [
   {
     title: 'Encrypt objects with Lockholm before they reach S3',
     what: 'Objects are encrypted on your machine, and AWS stores only ciphertext.',
-    becomes: judgeArrangement('in-front').possible,
+    becomes: evaluateEncryptionSetup('in-front').possible,
     price: 'Data transfer, plus your own server, on which all these objects depend',
     doesNotStop:
       'This covers only S3, and only if Lockholm and its clients run outside AWS. AWS may have kept the data that it had before, and AWS services cannot process the encrypted data. An attacker with root on your machine can read the data, and your own government can order you to disclose it.',

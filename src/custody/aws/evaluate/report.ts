@@ -7,17 +7,17 @@
 import { failsLimit, isYes, type Level, levelStyles, levels, parseLevel } from '../../levels.ts';
 import type { Topic } from '../collect/calls.ts';
 import type { Protection } from '../collect/keys.ts';
-import type { RecordingHead } from '../collect/recording.ts';
+import type { RecordingHeader } from '../collect/recording.ts';
 import type { Gap } from '../collect/scope.ts';
 import type { AccountSurvey } from '../collect/survey.ts';
 import { type Comparison, compareReports, isRegression } from './baseline.ts';
-import { type ProtectionWords, protectionWords } from './encryption-setups.ts';
+import { type ProtectionText, protectionText } from './encryption-setups.ts';
 import { type AwsFinding, collectFindings, type FindingKind, findingKinds, findingRows } from './findings.ts';
 import { type AwsInventory, hasUnknownKeys, takeInventory } from './inventory.ts';
 import { type MovePlan, planMoves } from './moves.ts';
-import { type AwsRemedy, remedies } from './remediations.ts';
+import { type AwsRemediation, remedies } from './remediations.ts';
 import { type Selection, select } from './selection.ts';
-import { awsStatements, type DatedFact, dataKeyFacts, lawFacts, neverExamined } from './sources.ts';
+import { awsStatements, type DatedFact, dataKeyFacts, legalFacts, neverExamined } from './sources.ts';
 
 export interface AwsReport extends AwsInventory {
   readonly at: string;
@@ -28,7 +28,7 @@ export interface AwsReport extends AwsInventory {
    * no keys.
    */
   readonly level?: Level;
-  readonly protections: Readonly<Record<Protection, ProtectionWords>>;
+  readonly protections: Readonly<Record<Protection, ProtectionText>>;
   readonly findings: readonly AwsFinding[];
   /** The kinds of finding that a gap may hide. */
   readonly mayHide: readonly FindingKind[];
@@ -41,7 +41,7 @@ export interface AwsReport extends AwsInventory {
   /** Set if the report was compared with a baseline. */
   readonly baseline?: Comparison;
   readonly plan: MovePlan;
-  readonly remedies: readonly AwsRemedy[];
+  readonly remedies: readonly AwsRemediation[];
   readonly statements: readonly DatedFact[];
   /** How long AWS holds the data key of each kind of resource. */
   readonly dataKeys: readonly DatedFact[];
@@ -53,7 +53,7 @@ export interface ReportOptions {
   readonly selection?: Selection | undefined;
   /** An earlier run to compare with. The same selection is applied to it. */
   readonly baseline?:
-    | { readonly head: RecordingHead; readonly surveys: readonly AccountSurvey[] }
+    | { readonly head: RecordingHeader; readonly surveys: readonly AccountSurvey[] }
     | undefined;
 }
 
@@ -61,18 +61,18 @@ export interface ReportOptions {
  * Builds the report from the collected account data. Throws SelectionError if the selection matches nothing.
  */
 export function buildAwsReport(
-  head: RecordingHead,
+  head: RecordingHeader,
   surveys: readonly AccountSurvey[],
   { selection, baseline }: ReportOptions = {},
 ): AwsReport {
-  const report = judgeAccounts(head, surveys, selection, 'report');
+  const report = evaluateAccounts(head, surveys, selection, 'report');
   if (baseline === undefined) return report;
-  const before = judgeAccounts(baseline.head, baseline.surveys, selection, 'baseline');
+  const before = evaluateAccounts(baseline.head, baseline.surveys, selection, 'baseline');
   return { ...report, baseline: compareReports(before, report) };
 }
 
-function judgeAccounts(
-  { at, isDemo, accounts }: RecordingHead,
+function evaluateAccounts(
+  { at, isDemo, accounts }: RecordingHeader,
   surveys: readonly AccountSurvey[],
   selection: Selection | undefined,
   purpose: 'report' | 'baseline',
@@ -80,7 +80,7 @@ function judgeAccounts(
   const whole = takeInventory(surveys);
   const { inventory = whole, leftOut } = (selection && select(whole, surveys, selection, purpose)) ?? {};
   const level = overallLevel(inventory);
-  const topics = spoiledTopics(inventory);
+  const topics = incompleteTopics(inventory);
   return {
     at,
     isDemo,
@@ -97,17 +97,17 @@ function judgeAccounts(
     plan: planMoves(inventory.resources),
     mayHide: findingKinds.filter((kind) => findingRows[kind].needs.some((topic) => topics.has(topic))),
     ...inventory,
-    protections: protectionWords,
+    protections: protectionText,
     remedies: remedies(accounts.map(({ partition }) => partition)),
     statements: awsStatements,
     dataKeys: dataKeyFacts,
-    law: lawFacts,
+    law: legalFacts,
     neverExamined,
   };
 }
 
 /** Returns the topics about which the report is incomplete. */
-function spoiledTopics({ gaps, keys, resources }: AwsInventory): ReadonlySet<Topic> {
+function incompleteTopics({ gaps, keys, resources }: AwsInventory): ReadonlySet<Topic> {
   const spoiled = new Set(gaps.flatMap(({ topics }) => topics));
   if (spoiled.has('backups')) spoiled.add('hsms');
   // The HSMs matter only for keys that may be imported.

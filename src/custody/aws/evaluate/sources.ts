@@ -131,9 +131,9 @@ export const dataKeyFacts: readonly DatedFact[] = [
 export const offersKeyStore = (partition: string, store: 'cloudhsm' | 'external'): boolean =>
   store === 'cloudhsm' ? ['aws', 'aws-us-gov'].includes(partition) : partition !== 'aws-cn';
 
-export const lawNote = 'These facts come from secondary sources, and are not legal advice.';
+export const legalNote = 'These facts come from secondary sources, and are not legal advice.';
 
-export const lawFacts: readonly DatedFact[] = [
+export const legalFacts: readonly DatedFact[] = [
   {
     about: 'CLOUD Act',
     says: 'A US provider must produce the data that it possesses or controls, wherever that is stored. The Justice Department says that the Act adds no power to compel decryption.',

@@ -4,10 +4,10 @@
  */
 
 import { printable } from '../../../base/text/printable.ts';
-import { levelWords } from '../../levels.ts';
-import type { JudgedKey, JudgedResource } from '../evaluate/inventory.ts';
+import { levelText } from '../../levels.ts';
+import type { EvaluatedKey, EvaluatedResource } from '../evaluate/inventory.ts';
 import type { AwsReport } from '../evaluate/report.ts';
-import { notAwsNotes, outsidersText, selectionNotes } from './text.ts';
+import { externalPrincipalsText, notAwsNotes, selectionNotes } from './text.ts';
 
 const columns = [
   'kind',
@@ -60,7 +60,7 @@ export function awsCsv(report: AwsReport): string {
       ?.map(({ reason }) => reason)
       .join('; '),
   });
-  const judged = (each: JudgedKey | JudgedResource): CsvRow => {
+  const judged = (each: EvaluatedKey | EvaluatedResource): CsvRow => {
     const words = report.protections[each.protection];
     return {
       ...remarks(each.arn),
@@ -68,13 +68,13 @@ export function awsCsv(report: AwsReport): string {
       account: each.account,
       region: each.region,
       protection: words.name,
-      'technically possible': levelWords(each.possible),
-      "if AWS's statements hold": levelWords(each.ifStatementsHold),
+      'technically possible': levelText(each.possible),
+      "if AWS's statements hold": levelText(each.ifStatementsHold),
       'who has the key material': words.material,
       'can AWS use it': words.use,
       'would you see that': words.seen,
       'can you cut it off': words.cutOff,
-      outsiders: outsidersText(each.access),
+      outsiders: externalPrincipalsText(each.access),
     };
   };
   const steps = new Map([

@@ -4,16 +4,16 @@
  */
 import { prices } from '../../prices.ts';
 import {
-  judgeArrangement,
-  type ProtectionWords,
-  protectionWords,
+  evaluateEncryptionSetup,
+  type ProtectionText,
+  protectionText,
   type TwoLevels,
 } from '../evaluate/encryption-setups.ts';
-import type { JudgedResource } from '../evaluate/inventory.ts';
+import type { EvaluatedResource } from '../evaluate/inventory.ts';
 import type { AwsReport } from '../evaluate/report.ts';
 
 /** One encryption option. Its answer levels apply to the key itself, and not to the data in a service. */
-export interface ComparedWay extends ProtectionWords, TwoLevels {
+export interface ComparedOption extends ProtectionText, TwoLevels {
   /** The number of the report's resources that use it. */
   readonly resources: number;
   readonly price: string;
@@ -22,18 +22,18 @@ export interface ComparedWay extends ProtectionWords, TwoLevels {
 const PER_KEY = `$${prices.key.usd} a month for each key`;
 
 /** Returns the options, ordered from the most access for AWS to the least. */
-export function compareWays({ resources, findings, remedies }: AwsReport): readonly ComparedWay[] {
+export function compareOptions({ resources, findings, remedies }: AwsReport): readonly ComparedOption[] {
   const exportedKeys = new Set(findings.filter(({ kind }) => kind === 'cheap-way').map(({ arn }) => arn));
-  const wayOf = ({ protection, keys }: JudgedResource) => {
+  const wayOf = ({ protection, keys }: EvaluatedResource) => {
     if (protection === 'imported' && keys.some((key) => exportedKeys.has(key))) return 'exported';
     return protection === 'aws-managed' ? 'aws-owned' : protection;
   };
   const users = Map.groupBy(resources, wayOf);
-  const way = (id: ReturnType<typeof wayOf>, price: string): ComparedWay => {
+  const way = (id: ReturnType<typeof wayOf>, price: string): ComparedOption => {
     const protection = id === 'exported' ? 'imported' : id;
     return {
-      ...protectionWords[protection],
-      ...judgeArrangement(protection, 'stated'),
+      ...protectionText[protection],
+      ...evaluateEncryptionSetup(protection, 'stated'),
       resources: users.get(id)?.length ?? 0,
       price,
     };

@@ -4,14 +4,14 @@
  */
 
 import { type Html, html } from '../../html.ts';
-import { type Level, levelStyles, levels, levelWords } from '../../levels.ts';
+import { type Level, levelStyles, levels, levelText } from '../../levels.ts';
 import type { TwoLevels } from '../evaluate/encryption-setups.ts';
 import { type AwsFinding, type FindingKind, findingKinds, findingRows } from '../evaluate/findings.ts';
 import type { Move } from '../evaluate/moves.ts';
-import { type AwsRemedy, priceNote } from '../evaluate/remediations.ts';
+import { type AwsRemediation, priceNote } from '../evaluate/remediations.ts';
 import type { AwsReport } from '../evaluate/report.ts';
-import { type DatedFact, lawNote } from '../evaluate/sources.ts';
-import { compareWays } from './encryption-options.ts';
+import { type DatedFact, legalNote } from '../evaluate/sources.ts';
+import { compareOptions } from './encryption-options.ts';
 import {
   changesTitle,
   changeText,
@@ -24,14 +24,14 @@ import {
 import { awsStyle } from './style.ts';
 import {
   answerReason,
-  answerWords,
+  answerText,
   count,
   dataText,
+  externalPrincipalsText,
   findingText,
   groupGaps,
   nextStep,
   notAwsNotes,
-  outsidersText,
   QUESTION,
   scopeText,
   selectionNotes,
@@ -55,7 +55,7 @@ export const awsPage = (report: AwsReport): string =>
 ${notAwsNotes(report).map((note) => html`<p class="demo">${note}</p>`)}
 ${selectionNotes(report).map((note) => html`<p><b>${note}</b></p>`)}
 <h1>${QUESTION}</h1>
-<div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerWords(report)}</b><p>${answerReason(report)}</p>
+<div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerText(report)}</b><p>${answerReason(report)}</p>
 <p>This report shows what is technically possible. It does not claim that AWS has read any data, or that it would.</p>
 <p>A Region outside the US does not change the answer: see <a href="#law">what the law says</a>.</p>
 <p>AWS can access the data under all <a href="#ways">six encryption options</a>. To prevent that, you must encrypt the data before AWS receives it: see <a href="#remedies">what you can do</a>.</p></div>
@@ -66,17 +66,17 @@ ${comparison(report)}
 ${report.resources.length > 0 ? picture(report) : ''}
 <h2>Findings, most important first</h2>
 ${[...new Set([...report.findings.map(({ kind }) => kind), ...findingKinds])].map((kind) => findingsOfKind(report, kind))}
-<h2 id="remedies">What you can do</h2><div class="two">${report.remedies.map(remedyCard)}</div>
+<h2 id="remedies">What you can do</h2><div class="two">${report.remedies.map(remediationCard)}</div>
 <p class="soft">${priceNote} No change can take back data that AWS could read before the change.</p>
 ${gapsSection(report)}
 <h2>What AWS states</h2><p class="soft">This report cannot verify these statements.</p>${datedFacts(report.statements)}
 <h2 id="data-keys">How long AWS holds a data key</h2><p class="soft">AWS services encrypt data with a data key, which is in turn encrypted under your KMS key. If one data key decrypts a whole resource and stays in memory, AWS can copy that data key, whichever KMS key you choose.</p>${datedFacts(report.dataKeys)}
-<h2 id="law">What the law says</h2><p class="soft">${lawNote} The answers say what is possible, not what is lawful or likely.</p>${datedFacts(report.law)}
+<h2 id="law">What the law says</h2><p class="soft">${legalNote} The answers say what is possible, not what is lawful or likely.</p>${datedFacts(report.law)}
 <h2>Every resource and key</h2>${lists(report)}
 </main></body></html>
 `.toString();
 
-const chip = (level: Level): Html => html`<span class="level ${level}">${levelWords(level)}</span>`;
+const chip = (level: Level): Html => html`<span class="level ${level}">${levelText(level)}</span>`;
 
 /**
  * Returns the style and words for a level that relies on AWS's statements. Such a "No" looks different from a
@@ -85,7 +85,7 @@ const chip = (level: Level): Html => html`<span class="level ${level}">${levelWo
 const statedLook = (level: Level): { readonly style: string; readonly words: string } =>
   level === 'no'
     ? { style: 'on-trust', words: 'No, according to AWS' }
-    : { style: level, words: levelWords(level) };
+    : { style: level, words: levelText(level) };
 
 function statedChip(level: Level): Html {
   const { style, words } = statedLook(level);
@@ -144,7 +144,7 @@ function comparison(report: AwsReport): Html {
     "Can you revoke AWS's access?",
     'Price',
   ];
-  const rows = compareWays(report).map((way) => [
+  const rows = compareOptions(report).map((way) => [
     html`${way.name}<small>${way.resources > 0 ? `Used by ${count(way.resources, 'resource')}` : 'Not found in use'}</small>`,
     chip(way.possible),
     statedChip(way.ifStatementsHold),
@@ -161,7 +161,7 @@ function comparison(report: AwsReport): Html {
 <p>With all six options, AWS's software uses the key and sees the plaintext. Only an external key store lets you revoke that access without AWS's cooperation. Even that does not apply to volumes and databases, <a href="#data-keys">whose data keys AWS holds</a>.</p>
 ${table(head, rows)}${others.length > 0 ? html`<p>The table does not include these resources. ${others.join(' ')}</p>` : ''}
 <p class="soft">The data is often less protected than its key. AWS's statement about its operators names KMS, Lambda, EKS and Nitro instances,
-so even if the statement is true, the answer for data in S3 is "${levelWords('for-now')}" at best, and for RDS "${levelWords('for-ever')}".
+so even if the statement is true, the answer for data in S3 is "${levelText('for-now')}" at best, and for RDS "${levelText('for-ever')}".
 For EBS volumes it is not known, because instance types are not examined. A bucket is evaluated by its default encryption for new objects, and older objects may be less protected. ${priceNote}</p>`;
 }
 
@@ -229,7 +229,7 @@ function unencryptedByKind({ resources }: AwsReport): Html {
   return html`<p>${[...byKind].map(([kind, all]) => `${kind}: ${all.length}.`).join(' ')}</p>`;
 }
 
-const remedyCard = ({ title, what, becomes, price, doesNotStop, page, policy }: AwsRemedy): Html =>
+const remediationCard = ({ title, what, becomes, price, doesNotStop, page, policy }: AwsRemediation): Html =>
   html`<div class="card"><h3>${title}</h3><p>${what}</p>
 ${becomes ? html`<p>For new data, the answer becomes ${chip(becomes)}</p>` : ''}
 <p><b>Price:</b> ${price}.</p><p><b>Limitations:</b> ${doesNotStop}</p>
@@ -278,7 +278,7 @@ function lists({ resources, keys, protections }: AwsReport): Html {
         html`${protections[each.protection].name}<small>${detail(each)}</small>`,
         chip(each.possible),
         statedChip(each.ifStatementsHold),
-        outsidersText(each.access),
+        externalPrincipalsText(each.access),
       ]);
     const cut =
       all.length > MOST_ROWS

@@ -3,7 +3,7 @@
  * baseline. The terminal summary and the HTML page share them.
  */
 
-import { levelWords, worstLevel } from '../../levels.ts';
+import { levelText, worstLevel } from '../../levels.ts';
 import type { Change, Comparison } from '../evaluate/baseline.ts';
 import type { Move, MovePlan } from '../evaluate/moves.ts';
 import { dollars, MIGRATE_COMMAND } from '../evaluate/remediations.ts';
@@ -31,7 +31,7 @@ export function costText({ moves, keys, monthlyUsd }: MovePlan): string {
     keys > 0
       ? `${dollars(monthlyUsd)} a month for ${count(keys, 'key')}, plus requests`
       : 'for the data transfer';
-  const after = levelWords(worstLevel(moves.map(({ becomes }) => becomes)));
+  const after = levelText(worstLevel(moves.map(({ becomes }) => becomes)));
   const staysOnAws = moves.some(({ to }) => to === 'external');
   const moving = staysOnAws
     ? `On AWS, moving ${what} to an external key store (XKS) would change the answer for that data to "${after}". This`

@@ -1,5 +1,5 @@
 /** Sentences of the custody report on AWS that the terminal summary and the HTML page share. */
-import { type Level, levelWords } from '../../levels.ts';
+import { type Level, levelText } from '../../levels.ts';
 import type { Access } from '../collect/keys.ts';
 import type { Gap } from '../collect/scope.ts';
 import { type AwsFinding, findingRows } from '../evaluate/findings.ts';
@@ -44,8 +44,7 @@ export function selectionNotes({ selection, resources }: AwsReport): readonly st
   ];
 }
 
-export const answerWords = ({ level }: AwsReport): string =>
-  level ? levelWords(level) : 'No data was found';
+export const answerText = ({ level }: AwsReport): string => (level ? levelText(level) : 'No data was found');
 
 /** Returns the reason for the answer, in one or two sentences. */
 export function answerReason({ level, resources }: AwsReport): string {
@@ -115,7 +114,7 @@ export function nextStep(report: AwsReport): string {
 /**
  * Summarizes the external access. The result is never "No", because not every means of access is examined.
  */
-export function outsidersText(access: Access | undefined): string {
+export function externalPrincipalsText(access: Access | undefined): string {
   if (access === undefined) return 'not examined';
   if (access.openings.length > 0) return 'found';
   return access.isComplete ? 'none found' : 'not known';

@@ -30,12 +30,12 @@ const STEP = 64;
  * The rate limit of each `Purpose` while the disk is nearly full or the account is at its storage limit: the
  * HSM's files may grow by 1 MiB a day.
  */
-const RATION = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
+const RATE_LIMIT = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
 /**
  * The most that one growth of the key file is charged to a purpose, so that a rewrite of the store does not
  * block other changes.
  */
-const MAX_GROWTH = RATION.burst / 4;
+const MAX_GROWTH = RATE_LIMIT.burst / 4;
 /**
  * The operations that rewrite the store, which appends all keys to the key file again. Confirming an unlock
  * code does so too, but is not listed: it happens only once for each code, and revokes the former code.
@@ -67,7 +67,7 @@ const PURPOSES: Partial<Record<Opcode, Purpose>> = {
   BACKUP: 'backup',
 };
 
-const rationSpent = (): HsmError =>
+const rateLimitSpent = (): HsmError =>
   new HsmError(
     'full',
     `${DISK_FULL}: the account is at its storage limit, or only the reserve is left. Free some space`,
@@ -80,7 +80,7 @@ export class AuditLog {
   readonly #digest = createHash('sha256');
   readonly #offsets: number[] = [];
   readonly #uses = new Map<string, number>();
-  readonly #rations = new Map<Purpose, TokenBucket>();
+  readonly #rateLimits = new Map<Purpose, TokenBucket>();
   /**
    * The purpose to which growth of the key file is charged. That file grows after a change's audit entry is
    * written, so this is the purpose of the last change.
@@ -90,9 +90,9 @@ export class AuditLog {
    * A separate limit that is charged the full growth of the key file. Exceeding it blocks only further
    * rewrites.
    */
-  readonly #rewrites = new TokenBucket(RATION);
+  readonly #rewrites = new TokenBucket(RATE_LIMIT);
   /** Set while the rate limits apply. `counted` is the size of the key file that has already been charged. */
-  #rationed: { readonly keys: Pick<StoreFile, 'size'>; counted: number } | undefined;
+  #rateLimited: { readonly keys: Pick<StoreFile, 'size'>; counted: number } | undefined;
   #lines = 0;
   #end = 0;
   #previous = FIRST_PREVIOUS;
@@ -139,8 +139,8 @@ export class AuditLog {
    * accounts need too. Growth of the key file, `keys`, is charged as well, because a change with one short
    * audit entry can append all keys to that file again.
    */
-  setRationed(isRationed: boolean, keys: Pick<StoreFile, 'size'>): void {
-    this.#rationed = isRationed ? (this.#rationed ?? { keys, counted: keys.size }) : undefined;
+  setRateLimited(isRateLimited: boolean, keys: Pick<StoreFile, 'size'>): void {
+    this.#rateLimited = isRateLimited ? (this.#rateLimited ?? { keys, counted: keys.size }) : undefined;
   }
 
   /**
@@ -155,7 +155,7 @@ export class AuditLog {
     const sequence = this.#lines + 1;
     const entry = { sequence, boot: this.boot, time: Date.now(), opcode, result, ...facts };
     const line = Buffer.from(`${auditLine({ ...entry, previous: this.#previous }, this.#sign)}\n`);
-    if (!isRare) this.#spendRation(opcode, result, line.length);
+    if (!isRare) this.#spendRateLimit(opcode, result, line.length);
     this.file.write(this.#end, line);
     this.#count(line.subarray(0, -1));
     return sequence;
@@ -195,23 +195,23 @@ export class AuditLog {
     return lines.slice(skip, skip + Math.min(limit, MAX_LINES));
   }
 
-  #spendRation(opcode: Opcode, result: string, bytes: number): void {
-    if (this.#rationed === undefined) return;
+  #spendRateLimit(opcode: Opcode, result: string, bytes: number): void {
+    if (this.#rateLimited === undefined) return;
     const now = performance.now();
     const purpose = result === 'ok' ? (PURPOSES[opcode] ?? 'change') : 'failure';
-    if (this.#rationOf(purpose).waitMs(now) > 0) throw rationSpent();
-    this.#rationOf(purpose).spend(bytes, now);
-    const { keys, counted } = this.#rationed;
-    this.#rationed.counted = keys.size;
+    if (this.#rateLimitOf(purpose).waitMs(now) > 0) throw rateLimitSpent();
+    this.#rateLimitOf(purpose).spend(bytes, now);
+    const { keys, counted } = this.#rateLimited;
+    this.#rateLimited.counted = keys.size;
     const growth = Math.max(0, keys.size - counted);
-    this.#rationOf(this.#payer).spend(Math.min(growth, MAX_GROWTH), now);
+    this.#rateLimitOf(this.#payer).spend(Math.min(growth, MAX_GROWTH), now);
     this.#rewrites.spend(growth, now);
-    if (REWRITING.includes(opcode) && this.#rewrites.waitMs(now) > 0) throw rationSpent();
+    if (REWRITING.includes(opcode) && this.#rewrites.waitMs(now) > 0) throw rateLimitSpent();
     if (purpose === 'change' || purpose === 'revocation') this.#payer = purpose;
   }
 
-  #rationOf(purpose: Purpose): TokenBucket {
-    return this.#rations.getOrInsertComputed(purpose, () => new TokenBucket(RATION));
+  #rateLimitOf(purpose: Purpose): TokenBucket {
+    return this.#rateLimits.getOrInsertComputed(purpose, () => new TokenBucket(RATE_LIMIT));
   }
 
   #replay(line: Buffer): void {

@@ -19,7 +19,7 @@ export interface AuditHead {
   readonly sequence: number;
   readonly hash: string;
 }
-export type Facts = Omit<Superblock, 'mac' | 'version' | 'generation' | 'log' | 'audit'>;
+export type StoreMetadata = Omit<Superblock, 'mac' | 'version' | 'generation' | 'log' | 'audit'>;
 
 /**
  * Reads and writes the files of one store. Until `open` or `rewrite` provides the storage key, only the
@@ -150,7 +150,7 @@ export class HsmStore {
   }
 
   /** Changes members of the superblock that do not depend on the storage key. */
-  update(facts: Partial<Omit<Facts, 'wraps'>>): void {
+  update(facts: Partial<Omit<StoreMetadata, 'wraps'>>): void {
     if (this.#block !== undefined) this.#writeBoth({ ...this.#block, ...facts });
   }
 
@@ -159,8 +159,8 @@ export class HsmStore {
    * the positions of `contents` in their order.
    */
   rewrite(
-    facts: Omit<Facts, 'wraps'>,
-    wrapsOf: (storageKey: KeyObject) => Facts['wraps'],
+    facts: Omit<StoreMetadata, 'wraps'>,
+    wrapsOf: (storageKey: KeyObject) => StoreMetadata['wraps'],
     contents: readonly Uint8Array[],
   ): readonly RecordRef[] {
     const storageKey = newAesKey(AES_KEY_SIZE);

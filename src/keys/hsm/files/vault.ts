@@ -26,7 +26,7 @@ import {
   OWN_KINDS,
   type ValueOf,
 } from './objects.ts';
-import type { Facts, HsmStore } from './store.ts';
+import type { HsmStore, StoreMetadata } from './store.ts';
 
 const changeForm = struct(change);
 const changesForm = list(changeForm);
@@ -220,7 +220,7 @@ export class Vault {
   }
 
   /** Stores all objects under a new storage key (`HsmStore.rewrite`). */
-  rewrite(facts: Omit<Facts, 'wraps'>, wrapsOf: Parameters<HsmStore['rewrite']>[1]): void {
+  rewrite(facts: Omit<StoreMetadata, 'wraps'>, wrapsOf: Parameters<HsmStore['rewrite']>[1]): void {
     this.#objectsOf('erased').clear();
     this.draft('sequences', 'held', { clock: this.#clock, held: this.sequences });
     this.#toErase.length = 0;

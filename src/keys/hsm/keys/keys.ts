@@ -136,7 +136,7 @@ export class Keys {
     if (key.neverExtractable) return 'never-leaves';
     const first = this.#hsm.vault.get('key', key.extension?.original || key.handle)?.extension;
     const isBound = isSet(fromTemplate(first?.attributes ?? []), 'WRAP_WITH_TRUSTED') && !first?.original;
-    return isBound && !wasOutside(key) ? 'trusted-wrap' : 'as-its-blob';
+    return isBound && !mayBeKnownOutside(key) ? 'trusted-wrap' : 'as-its-blob';
   }
 
   /** Whether a stored copy of the key would lack the receipt of an export. */
@@ -191,7 +191,7 @@ export class Keys {
    */
   fromOutside(after: string) {
     return [...this.#hsm.vault.entries('key')]
-      .filter(([handle, key]) => handle > after && wasOutside(key))
+      .filter(([handle, key]) => handle > after && mayBeKnownOutside(key))
       .map(([handle, { lineage, created, origin }]) => ({ handle, lineage, created, origin }))
       .sort(byHandle)
       .slice(0, UNWRAPPED_PAGE);
@@ -256,7 +256,8 @@ export const isShareable = ({ usage }: Key): boolean => keyUsages[usage] !== 'km
 export const isStored = ({ attributes }: HsmObject): boolean => isSet(attributes, 'TOKEN');
 
 /** Whether a secret or private key may be known outside the HSMs even without an export receipt. */
-export const wasOutside = (key: Key): boolean => hasSecret(key) && keyOrigins[key.origin] !== 'generated';
+export const mayBeKnownOutside = (key: Key): boolean =>
+  hasSecret(key) && keyOrigins[key.origin] !== 'generated';
 
 /** Returns the start of the ids of a key's receipts. A key and its copies share their receipts. */
 export const receiptPrefix = ({ handle, extension }: Pick<HsmObject, 'handle' | 'extension'>): string =>

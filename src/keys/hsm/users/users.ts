@@ -84,11 +84,11 @@ export class Users {
       user = this.#find(name);
       return isPassword(password, user ?? this.#noUser);
     };
-    const isRight =
+    const isCorrect =
       isRandomPassword(password, user ?? this.#noUser) ||
       (hasUnlockCode ? await check() : await this.#limit.run(source, check));
     // The password may have been changed while it was checked.
-    if (isRight && user !== undefined && this.#find(name)?.version === user.version) {
+    if (isCorrect && user !== undefined && this.#find(name)?.version === user.version) {
       this.#failures.delete(name);
       return user;
     }

@@ -31,9 +31,9 @@ export class WrongCredentials {
     return new HsmError('wrong-credential', message);
   }
 
-  /** If `isRight`, writes the pending count. Otherwise counts a failure and throws `wrong-credential`. */
-  require(isRight: boolean, message: string): void {
-    if (!isRight) throw this.count(message);
+  /** If `isCorrect`, writes the pending count. Otherwise counts a failure and throws `wrong-credential`. */
+  require(isCorrect: boolean, message: string): void {
+    if (!isCorrect) throw this.count(message);
     this.report();
   }
 

@@ -8,7 +8,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createSecureContext, TLSSocket } from 'node:tls';
 import { ConnectionLimit, sourceOf } from '../../../base/net/connection-limit.ts';
 import { listenOptions, peerAddress } from '../../../base/net/dual-stack.ts';
-import { asParty, SERVER } from '../../../base/scheduling/party.ts';
+import { asParty, SERVER_PARTY } from '../../../base/scheduling/party.ts';
 import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
 import type { Attachment, Attachments, Holder } from '../attachments.ts';
 import { VolumeError } from '../errors.ts';
@@ -120,7 +120,7 @@ export class NbdServer implements Observer, Disposable {
       const extensions = await negotiate(channel, attachment, flags);
       clearTimeout(deadline);
       const transmission = new Transmission(channel, attachment, extensions, this);
-      await asParty(attachment.image.writer ?? SERVER, () => transmission.run());
+      await asParty(attachment.image.writer ?? SERVER_PARTY, () => transmission.run());
     } catch (error) {
       if (attachment === undefined) this.counters.refusedConnections += 1;
       if (!(error instanceof Disconnect)) this.reportFailure(error);

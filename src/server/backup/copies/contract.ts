@@ -11,7 +11,7 @@ import type { LogFrame } from '../../platform/audit/journal/backup-frames.ts';
 import type { Row, RowRef } from '../../platform/database/contract.ts';
 import type { FileRef } from '../../platform/database/table.ts';
 
-export interface WantedRow extends RowRef {
+export interface RequiredRow extends RowRef {
   /**
    * The state that the journal confirms as current (`stateOf`). If it is set, only a record with this state
    * is returned, and all retained archives are searched for it, even if newer ones lack the row.
@@ -28,7 +28,7 @@ export interface GoodCopies {
    * Returns the newest record with a valid MAC of each row. A row is left out if there is none, or if it was
    * deleted since. The backup may lag, so a record MUST NOT be used without corroborating evidence.
    */
-  findRows(refs: readonly WantedRow[]): Promise<readonly Row[]>;
+  findRows(refs: readonly RequiredRow[]): Promise<readonly Row[]>;
   /** Returns the bytes of each range, or undefined if no copy matches its `gmac`. */
   readRanges(refs: readonly FileRef[]): Promise<readonly (Buffer | undefined)[]>;
   /**
@@ -47,7 +47,7 @@ export interface GoodCopies {
  * A rate limiter, which is awaited before each read and listing with the number of bytes to be read. It may
  * wait, count the bytes, or reject.
  */
-export type Pace = (bytes: number) => Promise<void> | void;
+export type ReadThrottle = (bytes: number) => Promise<void> | void;
 
 export interface CheckedFile {
   readonly name: string;
@@ -63,7 +63,7 @@ export interface CheckedFile {
  *   pruning will remove it.
  * - `lost`: the server's own copy is damaged or missing too.
  */
-export interface MendedFile {
+export interface RepairedFile {
   readonly name: string;
   readonly outcome: 'mended' | 'superseded' | 'lost';
 }
@@ -75,16 +75,16 @@ export type Finding =
   | ({ readonly kind: 'row' } & RowRef)
   /** `row` has the table and the id of the row that names the content, or the id of a volume. */
   | { readonly kind: 'content'; readonly path: string; readonly row: string }
-  | ({ readonly kind: 'file' } & MendedFile);
+  | ({ readonly kind: 'file' } & RepairedFile);
 
 export interface BackupCopies extends GoodCopies {
   /**
    * Yields the names of missing archives, and of the missing copies that the newest point needs. It reads
    * only listings and the indexes since the last snapshot.
    */
-  findMissing(pace: Pace): AsyncGenerator<string>;
+  findMissing(pace: ReadThrottle): AsyncGenerator<string>;
   /** Reads the files after `cursor`, each once. An empty cursor is the beginning. */
-  checkFiles(cursor: string, pace: Pace): AsyncGenerator<CheckedFile>;
+  checkFiles(cursor: string, pace: ReadThrottle): AsyncGenerator<CheckedFile>;
   /**
    * Repairs the named files from the server's data. This takes one snapshot, unless only earlier recovery
    * points need the files. It also takes a snapshot if the last one is incomplete, so call it without names
@@ -92,7 +92,7 @@ export interface BackupCopies extends GoodCopies {
    *
    * @throws BackupError `unavailable` unless this process writes the repository.
    */
-  mend(names: readonly string[]): Promise<readonly MendedFile[]>;
+  repair(names: readonly string[]): Promise<readonly RepairedFile[]>;
   /** Calls `listener` for what the writer in this process finds, and for each file that `mend` handles. */
   onFinding(listener: (finding: Finding) => void): void;
   /**

@@ -14,10 +14,10 @@ import {
 import { damagedFile, ignoreDamage } from '../errors.ts';
 import { type Archive, checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { COPY_CHUNK, findCopy, readCopy } from '../repository/copies.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { copyName, listNumbered, type Repository } from '../repository/repository.ts';
 
-type IsAuthentic = (archive: Archive<Point>) => Promise<boolean> | boolean;
+type IsAuthentic = (archive: Archive<RecoveryPoint>) => Promise<boolean> | boolean;
 
 /** See `GoodCopies.readBlocks`. */
 export async function* readBlocks(
@@ -49,7 +49,7 @@ export async function* readBlocks(
 async function listLogFiles(repository: Repository, isAuthentic: IsAuthentic): Promise<readonly LogFile[]> {
   const paths = new Set<string>();
   for (const name of (await listNumbered(repository, 'snapshots')).toReversed()) {
-    const snapshot = await openArchive<Point>(repository, name).catch(ignoreDamage);
+    const snapshot = await openArchive<RecoveryPoint>(repository, name).catch(ignoreDamage);
     if (snapshot && (await isAuthentic(snapshot)))
       for (const path of snapshot.summary.segments) paths.add(path);
   }
@@ -61,7 +61,7 @@ async function listLogFiles(repository: Repository, isAuthentic: IsAuthentic): P
  * A file can be too large for memory, and its hash is known only at the end. So the file is read twice, and
  * the second read must return the bytes that the first one verified.
  */
-function pinned(repository: Repository): Repository {
+function withStableReads(repository: Repository): Repository {
   const hashes = new Map<string, string>();
   return {
     ...repository,
@@ -79,7 +79,7 @@ export async function* framesOfFile(from: Repository, file: LogFile): AsyncGener
   const copy = copyName(logFilePath(file));
   const stored = await findCopy(from, copy).catch(ignoreDamage);
   if (stored === undefined) return;
-  const repository = pinned(from);
+  const repository = withStableReads(from);
   const digest = createHash('sha256');
   const sizes: number[] = [];
   await readCopy(repository, stored.name, (chunk) => {
@@ -102,8 +102,8 @@ export async function* framesOfPoints(
 ): AsyncGenerator<LogFrame> {
   const names = await listNumbered(from, 'points');
   for (const name of names.slice(await countPointsBefore(from, names, index))) {
-    const repository = pinned(from);
-    const point = await checkArchive<Point>(repository, name).catch(ignoreDamage);
+    const repository = withStableReads(from);
+    const point = await checkArchive<RecoveryPoint>(repository, name).catch(ignoreDamage);
     if (point === undefined || !(await isAuthentic(point))) continue;
     for await (const [head, body] of readRecords(repository, point))
       if (head[0] === 'block') yield* readLogFrames([body]);
@@ -115,7 +115,7 @@ async function countPointsBefore(repository: Repository, names: readonly string[
   let low = 0;
   for (let high = names.length; low < high; ) {
     const middle = (low + high) >>> 1;
-    const point = await openArchive<Point>(repository, names[middle] ?? '').catch(ignoreDamage);
+    const point = await openArchive<RecoveryPoint>(repository, names[middle] ?? '').catch(ignoreDamage);
     if (point !== undefined && point.summary.journal.size <= index) low = middle + 1;
     else high = middle;
   }

@@ -12,7 +12,7 @@ import { type Repository, requireRepository } from '../repository/repository.ts'
 import type { Backup } from '../write/backup.ts';
 import { hasValidMacs } from '../write/check-rows.ts';
 import { readFile, readRanges } from './content.ts';
-import type { BackupCopies, GoodCopies, Pace } from './contract.ts';
+import type { BackupCopies, GoodCopies, ReadThrottle } from './contract.ts';
 import { readBlocks } from './log.ts';
 import { findRows } from './rows.ts';
 import { checkFiles, findMissing } from './walk.ts';
@@ -74,7 +74,7 @@ export const openGoodCopies = (open: OpenRepository, authenticator: RowAuthentic
 export interface CopiesParts extends Pick<BackupCopies, 'onFinding'> {
   readonly open: OpenRepository;
   readonly authenticator: RowAuthenticator;
-  readonly backup: Pick<Backup, 'state' | 'mend'>;
+  readonly backup: Pick<Backup, 'state' | 'repair'>;
   /** The folder for temporary files. */
   readonly scratch: string;
 }
@@ -90,7 +90,7 @@ export function openBackupCopies({
     ...openGoodCopies(open, authenticator),
     findMissing: (pace) => stream(open, (repository) => findMissing(paced(repository, pace), scratch)),
     checkFiles: (cursor, pace) => stream(open, (repository) => checkFiles(paced(repository, pace), cursor)),
-    mend: (names) => backup.mend(names),
+    repair: (names) => backup.repair(names),
     onFinding,
     get pruningStopped() {
       return backup.state.pruningStopped;
@@ -104,7 +104,7 @@ export function openBackupCopies({
   };
 }
 
-const paced = (repository: Repository, pace: Pace): Repository => ({
+const paced = (repository: Repository, pace: ReadThrottle): Repository => ({
   ...repository,
   async list(folder) {
     await pace(0);

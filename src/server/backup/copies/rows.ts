@@ -4,14 +4,14 @@ import { stateOf } from '../../platform/audit/fresh-rows/state-map.ts';
 import type { Row, RowRef } from '../../platform/database/contract.ts';
 import { ignoreDamage } from '../errors.ts';
 import { checkArchive } from '../repository/archive.ts';
-import { type RecordHead, rowOfRecord } from '../repository/recovery-point.ts';
+import { type RecordHeader, rowOfRecord } from '../repository/recovery-point.ts';
 import { listNumbered, pointNumberOf, type Repository } from '../repository/repository.ts';
 import { salvageRecords } from '../repository/salvage.ts';
-import type { WantedRow } from './contract.ts';
+import type { RequiredRow } from './contract.ts';
 
 export const rowKey = ({ table, id }: RowRef): string => `${table} ${id}`;
 
-export type RowRecord = readonly [Extract<RecordHead, { 0: 'row' }>, Buffer];
+export type RowRecord = readonly [Extract<RecordHeader, { 0: 'row' }>, Buffer];
 
 /**
  * Returns the newest record of each row that passes `isGood`. Unless a row's state is given, the search for
@@ -20,7 +20,7 @@ export type RowRecord = readonly [Extract<RecordHead, { 0: 'row' }>, Buffer];
  */
 export async function findRows(
   repository: Repository,
-  refs: readonly WantedRow[],
+  refs: readonly RequiredRow[],
   isGood: (row: Row, archive: string) => Promise<boolean> | boolean,
   lastPoint = Number.POSITIVE_INFINITY,
   recordsOf = (name: string): AsyncIterable<RowRecord> => salvageRecords(repository, name, 'row'),

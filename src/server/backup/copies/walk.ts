@@ -11,8 +11,8 @@ import { ignoreDamage } from '../errors.ts';
 import { checkArchive, openArchive, openOutline, readRecords } from '../repository/archive.ts';
 import { findCopy, readCopy } from '../repository/copies.ts';
 import { IDENTITY_FILE } from '../repository/identity.ts';
-import { findNewestPoint } from '../repository/newest.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import { findNewestRecoveryPoint } from '../repository/newest.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import {
   copyName,
   findIdentityDamage,
@@ -20,7 +20,7 @@ import {
   isCopy,
   listCopies,
   listNumbered,
-  listPoints,
+  listRecoveryPoints,
   listShards,
   pointName,
   pointNumberOf,
@@ -45,7 +45,8 @@ export async function* checkFiles(repository: Repository, after: string): AsyncG
     yield { name: IDENTITY_FILE, isIntact: !(await hasWrongIdentity(repository)), cursor: '0' };
   const first = await firstReadable(repository);
   // The image of a cluster keeps the number of the recovery point that first had it.
-  const images = (await findNewestPoint(repository)).head?.summary.clusters.map(({ copy }) => copy) ?? [];
+  const images =
+    (await findNewestRecoveryPoint(repository)).head?.summary.clusters.map(({ copy }) => copy) ?? [];
   for (const folder of [...NUMBERED, ...(await listShards(repository))]) {
     const isNumbered = NUMBERED.includes(folder);
     const place = isNumbered ? String(NUMBERED.indexOf(folder) + 1) : folder;
@@ -74,7 +75,7 @@ const exists = (repository: Repository, name: string): Promise<boolean> =>
   );
 
 async function hasWrongIdentity(repository: Repository): Promise<boolean> {
-  const id = (await findNewestPoint(repository)).head?.summary.repository;
+  const id = (await findNewestRecoveryPoint(repository)).head?.summary.repository;
   return Boolean(id && (await findIdentityDamage(repository, id)));
 }
 
@@ -95,7 +96,7 @@ async function firstReadable(repository: Repository): Promise<number> {
 export async function* findMissing(repository: Repository, scratch: string): AsyncGenerator<string> {
   await requireRepository(repository);
   if (await hasWrongIdentity(repository)) yield IDENTITY_FILE;
-  const { head } = await findNewestPoint(repository);
+  const { head } = await findNewestRecoveryPoint(repository);
   if (head === undefined) return;
   const snapshot = (await listNumbered(repository, 'snapshots')).at(-1);
   const isStillNeeded = async (number: number): Promise<boolean> => {
@@ -123,9 +124,9 @@ export async function* findMissing(repository: Repository, scratch: string): Asy
  * Yields the names of archives that should exist, judging by the names of the other files. For a gap in the
  * point numbers, it yields the first missing point.
  */
-async function* absentArchives(repository: Repository, head: Point): AsyncGenerator<string> {
+async function* absentArchives(repository: Repository, head: RecoveryPoint): AsyncGenerator<string> {
   let expected = await firstRetained(repository);
-  for (const number of (await listPoints(repository, expected)).map(pointNumberOf)) {
+  for (const number of (await listRecoveryPoints(repository, expected)).map(pointNumberOf)) {
     if (number !== expected) yield pointName(expected);
     expected = number + 1;
   }
@@ -144,14 +145,17 @@ async function* absentArchives(repository: Repository, head: Point): AsyncGenera
  * Yields the content indexes that were written before the point `head`, and are gone. An archive of ranges
  * proves that its index existed, unless the archive is left over from a failed attempt.
  */
-export async function* findAbsentIndexes(repository: Repository, head: Point): AsyncGenerator<string> {
+export async function* findAbsentIndexes(
+  repository: Repository,
+  head: RecoveryPoint,
+): AsyncGenerator<string> {
   const indexes = new Set(await listNumbered(repository, 'content'));
   for (const ranges of await listNumbered(repository, 'ranges')) {
     const index = ranges.replace('ranges/', 'content/');
     const number = pointNumberOf(index);
     const isPending = head.pending.some((name) => pointNumberOf(name) === number);
     if (indexes.has(index) || number > head.number || isPending) continue;
-    const point = await openArchive<Point>(repository, pointName(number)).catch(ignoreDamage);
+    const point = await openArchive<RecoveryPoint>(repository, pointName(number)).catch(ignoreDamage);
     if (point !== undefined && index.includes(point.summary.id)) yield index;
   }
 }
@@ -160,7 +164,7 @@ export async function* findAbsentIndexes(repository: Repository, head: Point): A
  * Yields the copies that a snapshot and the later points need. An index that is pruned meanwhile ends early.
  */
 async function* copiesSince(repository: Repository, snapshot: string): AsyncGenerator<string> {
-  const opened = await openArchive<Point>(repository, snapshot).catch(ignoreDamage);
+  const opened = await openArchive<RecoveryPoint>(repository, snapshot).catch(ignoreDamage);
   yield* opened?.summary.segments.map(copyName) ?? [];
   for (const name of await listNumbered(repository, 'content')) {
     const isNeeded = pointNumberOf(name) > pointNumberOf(snapshot) || name === opened?.summary.content;

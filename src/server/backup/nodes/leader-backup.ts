@@ -54,7 +54,7 @@ export class LeaderBackup {
     this.continuous = new ContinuousBackup({
       ...parts,
       term,
-      beforeCut: () => {
+      beforeReadSnapshot: () => {
         const saved = { position: this.#seen, keys: parts.unsavedKeyRows() };
         return () => {
           [this.#saved, this.#hasGivenUp] = [saved, false];

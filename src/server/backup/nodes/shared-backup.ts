@@ -11,15 +11,15 @@ import { retryConflicts } from '../../platform/database/conflict.ts';
 import { type ChangeEntry, StoreError } from '../../platform/database/contract.ts';
 import { LEASE_MS, nodeTable } from '../../platform/database/nodes.ts';
 import type { Stored } from '../../platform/database/rows-contract.ts';
-import type { MendedFile } from '../copies/contract.ts';
+import type { RepairedFile } from '../copies/contract.ts';
 import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Backup, BackupState, BackupWriter } from '../write/backup.ts';
 import { LateChanges, LEADER_WAIT_MS, LONG_WAIT_MS, limitOf, type SaveWait } from '../write/deadlines.ts';
-import { readNewest, readOwnHead } from '../write/rollback-check.ts';
+import { readNewest, requireCurrentHead } from '../write/rollback-check.ts';
 import { findTable } from '../write/source.ts';
 import type { SharedBackupParts } from './leader-backup.ts';
 import { LeaderBackup, POLL_MS } from './leader-backup.ts';
@@ -109,7 +109,7 @@ export class SharedBackup implements Backup {
     this.#isStopped = true;
   }
 
-  peek(): Promise<Archive<Point> | undefined> {
+  peek(): Promise<Archive<RecoveryPoint> | undefined> {
     return this.read((repository) => readNewest(repository, this.#parts.source));
   }
 
@@ -170,9 +170,9 @@ export class SharedBackup implements Backup {
     throw new BackupError('unavailable', 'no leader has done it yet; the next one will');
   }
 
-  async mend(names: readonly string[]): Promise<readonly MendedFile[]> {
+  async repair(names: readonly string[]): Promise<readonly RepairedFile[]> {
     if (this.#writer === undefined) throw new BackupError('unavailable', 'this node is not the leader');
-    return this.#writer.continuous.mend(names);
+    return this.#writer.continuous.repair(names);
   }
 
   async #start(): Promise<void> {
@@ -231,7 +231,7 @@ export class SharedBackup implements Backup {
    * Returns whether the database is behind the repository. Other failures are left for the leader to report.
    */
   #isBehind(): Promise<boolean> {
-    const checking = this.read((repository) => readOwnHead(repository, this.#parts)).then(
+    const checking = this.read((repository) => requireCurrentHead(repository, this.#parts)).then(
       () => false,
       (error: unknown) => {
         if (!(error instanceof BackupError && error.code === 'behind')) return false;

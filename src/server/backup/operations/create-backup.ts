@@ -8,7 +8,7 @@ import type { BackupParts } from '../status.ts';
 const path = { type: 'string', min: 1, max: 4096 } as const;
 
 /** Begins an on-demand backup, which is written in the background. DescribeBackup returns its progress. */
-export const createBackup = ({ lone, loneBounds }: BackupParts) =>
+export const createBackup = ({ lone, onDemandBounds }: BackupParts) =>
   operatorOperation({
     name: 'CreateBackup',
     input: structure({
@@ -22,7 +22,7 @@ export const createBackup = ({ lone, loneBounds }: BackupParts) =>
     audit: ['Path'],
     async run({ Path }, call) {
       const record = await lone
-        .begin(Path, loneBounds(), (pending) => {
+        .begin(Path, onDemandBounds(), (pending) => {
           call.record.responseElements = { backupId: pending.id, path: pending.path };
           return call.commit(backupTable.insert(pending.id, pending));
         })

@@ -16,7 +16,7 @@ import { ServiceError } from '../../../base/errors.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { type BackupRecord, getBackup } from '../record.ts';
-import { shortfallText } from '../repository/recovery-point.ts';
+import { skippedContentText } from '../repository/recovery-point.ts';
 import type { BackupParts } from '../status.ts';
 
 export type BackupDescription = ValueOf<typeof backupShape>;
@@ -78,7 +78,7 @@ export function currentBackup(record: BackupRecord, { lone, continuous }: Backup
     );
   }
   if (shortfall && id === record.id)
-    losses.push(`its newest recovery points lack ${shortfallText(shortfall)}`);
+    losses.push(`its newest recovery points lack ${skippedContentText(shortfall)}`);
   return { ...shown, Losses: losses };
 }
 

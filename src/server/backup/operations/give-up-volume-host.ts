@@ -8,7 +8,7 @@ import { flag, isoTime, listOf, structure, text } from '../../../base/aws/operat
 import { validationError } from '../../../base/errors.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import { findHost, giveUpHost, isGivenUp, settleRestoredDisks } from '../../services/ec2/index.ts';
+import { findHost, isMarkedLost, markHostLost, settleRestoredDisks } from '../../services/ec2/index.ts';
 import type { WatchedBackup } from '../problems.ts';
 import { capturedTimes } from '../volumes/captures.ts';
 
@@ -39,7 +39,7 @@ export const describeVolumeHost = (parts: Parts) =>
     readOnly: true,
     audit: [],
     run: async () => ({
-      GivenUp: isGivenUp(await requireHost(parts)),
+      GivenUp: isMarkedLost(await requireHost(parts)),
       Effects: EFFECTS,
       Disks: (await capturedTimes(parts.rows)).map(({ id, account, captured }) => ({
         Id: id,
@@ -50,7 +50,7 @@ export const describeVolumeHost = (parts: Parts) =>
   });
 
 /** Marks the volume host as lost, so that nodes stop waiting for it. The call is idempotent. */
-export const giveUpVolumeHost = (parts: Parts) =>
+export const markVolumeHostLost = (parts: Parts) =>
   operatorOperation({
     name: 'GiveUpVolumeHost',
     input: structure({}),
@@ -66,14 +66,14 @@ export const giveUpVolumeHost = (parts: Parts) =>
     audit: [],
     async run(_, call) {
       if (parts.suspension.isDrill()) throw validationError('Promote this server first.');
-      if (!isGivenUp(await requireHost(parts)) && (await isAnswering(parts)))
+      if (!isMarkedLost(await requireHost(parts)) && (await isAnswering(parts)))
         throw validationError(
           'The volume host answers, so it is not lost. If its disk has failed, stop it first.',
         );
       const host = await requireHost(parts);
-      if (isGivenUp(host)) return {};
+      if (isMarkedLost(host)) return {};
       const detached = await Array.fromAsync(settleRestoredDisks(parts.rows, async () => true, call.time));
-      await call.commit(joinChanges(giveUpHost(host, call.time), detached));
+      await call.commit(joinChanges(markHostLost(host, call.time), detached));
       return {};
     },
   });

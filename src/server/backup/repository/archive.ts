@@ -11,7 +11,7 @@ import type { Row } from '../../platform/database/contract.ts';
 import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
 import { BackupError, damagedFile, ignoreDamage, missingFile } from '../errors.ts';
 import { COPY_CHUNK } from './copies.ts';
-import type { Outline, Point, RecordHead } from './recovery-point.ts';
+import type { Outline, RecordHeader, RecoveryPoint } from './recovery-point.ts';
 import { pointOfOutline } from './recovery-point.ts';
 import type { Repository, Upload } from './repository.ts';
 import { newUpload } from './repository.ts';
@@ -77,7 +77,7 @@ export class ArchiveWriter {
     return this.#size;
   }
 
-  async add(head: RecordHead, body: Uint8Array = NO_BODY): Promise<void> {
+  async add(head: RecordHeader, body: Uint8Array = NO_BODY): Promise<void> {
     const start = Buffer.from(' '.repeat(LENGTHS_SIZE) + JSON.stringify(head));
     if (start.length + body.length > MAX_SIZE) throw new RangeError('a record is too large for a backup');
     start.writeUInt32BE(start.length - LENGTHS_SIZE, 0);
@@ -165,7 +165,10 @@ export async function openArchive<Summary>(repository: Repository, name: string)
  * Returns the outline of a point that is encrypted for another seal, and undefined for any other point. The
  * result has an empty MAC, and names no files.
  */
-export async function openOutline(repository: Repository, name: string): Promise<Archive<Point> | undefined> {
+export async function openOutline(
+  repository: Repository,
+  name: string,
+): Promise<Archive<RecoveryPoint> | undefined> {
   const found = await repository.outline(name);
   if (found === undefined) return undefined;
   const outline = parse<Outline & { hash: string }>(Buffer.from(found.text), name);
@@ -177,8 +180,8 @@ export async function openOutline(repository: Repository, name: string): Promise
 export const isOutline = ({ mac }: ArchiveProof): boolean => mac === '';
 
 /** Like `openArchive`, but falls back on `openOutline`. */
-export const openPoint = (repository: Repository, name: string): Promise<Archive<Point>> =>
-  openArchive<Point>(repository, name).catch(async (error: unknown) => {
+export const openRecoveryPoint = (repository: Repository, name: string): Promise<Archive<RecoveryPoint>> =>
+  openArchive<RecoveryPoint>(repository, name).catch(async (error: unknown) => {
     ignoreDamage(error);
     return (await openOutline(repository, name)) ?? Promise.reject(error);
   });
@@ -215,7 +218,7 @@ export async function checkArchive<Summary>(repository: Repository, name: string
 export async function* readRecords(
   repository: Repository,
   archive: Archive,
-): AsyncGenerator<readonly [RecordHead, Buffer]> {
+): AsyncGenerator<readonly [RecordHeader, Buffer]> {
   let rest = NO_BODY;
   for await (const chunk of readChunks(repository, archive)) {
     rest = Buffer.concat([rest, chunk]);

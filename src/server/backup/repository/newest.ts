@@ -4,20 +4,20 @@
  */
 
 import { ignoreDamage } from '../errors.ts';
-import { type Archive, openArchive, openPoint } from './archive.ts';
-import type { Point } from './recovery-point.ts';
+import { type Archive, openArchive, openRecoveryPoint } from './archive.ts';
+import type { RecoveryPoint } from './recovery-point.ts';
 import { firstRetained, listNumbered, pointNumberOf, type Repository } from './repository.ts';
 
 export interface NewestPoint {
   /** The newest point whose summary can be read, or if there is none, such a snapshot. No MAC is checked. */
-  readonly head: Archive<Point> | undefined;
+  readonly head: Archive<RecoveryPoint> | undefined;
   /** The names of the points after it, newest first. They may contain anything, a revocation included. */
   readonly damaged: readonly string[];
   /** Whether the repository has never had a point. */
   readonly isNew: boolean;
 }
 
-export async function findNewestPoint(repository: Repository): Promise<NewestPoint> {
+export async function findNewestRecoveryPoint(repository: Repository): Promise<NewestPoint> {
   const points = await listNumbered(repository, 'points');
   const first = await firstRetained(repository);
   const newestFirst = (names: readonly string[]) =>
@@ -25,12 +25,12 @@ export async function findNewestPoint(repository: Repository): Promise<NewestPoi
   if (points.length === 0 && first === 1) return { head: undefined, damaged: [], isNew: true };
   const damaged: string[] = [];
   for (const name of newestFirst(points)) {
-    const head = await openPoint(repository, name).catch(ignoreDamage);
+    const head = await openRecoveryPoint(repository, name).catch(ignoreDamage);
     if (head !== undefined) return { head, damaged, isNew: false };
     damaged.push(name);
   }
   for (const name of newestFirst(await listNumbered(repository, 'snapshots'))) {
-    const head = await openArchive<Point>(repository, name).catch(ignoreDamage);
+    const head = await openArchive<RecoveryPoint>(repository, name).catch(ignoreDamage);
     if (head !== undefined) return { head, damaged, isNew: false };
   }
   return { head: undefined, damaged, isNew: false };

@@ -17,11 +17,11 @@ import { MAGIC } from './cipher.ts';
 import { COPY_CHUNK } from './copies.ts';
 import { folderRepository } from './folder.ts';
 import { folderReader } from './folder-reader.ts';
-import type { Point } from './recovery-point.ts';
+import type { RecoveryPoint } from './recovery-point.ts';
 import { listNumbered, type Repository } from './repository.ts';
 
 /** Whether a folder is a run. No server may write there, because runs share files through hard links. */
-export const isPulledRun = (folder: string): boolean => existsSync(join(folder, 'pulled'));
+export const isOffSiteRun = (folder: string): boolean => existsSync(join(folder, 'pulled'));
 
 /**
  * Returns the time of the oldest state in a run, in milliseconds since the epoch, or undefined if its first
@@ -31,7 +31,8 @@ export const isPulledRun = (folder: string): boolean => existsSync(join(folder, 
 export async function oldestTimeIn(repository: Repository): Promise<number | undefined> {
   const [name] = (await listNumbered(repository, 'points')).toSorted();
   if (name === undefined) return undefined;
-  const open = async () => (await openOutline(repository, name)) ?? openArchive<Point>(repository, name);
+  const open = async () =>
+    (await openOutline(repository, name)) ?? openArchive<RecoveryPoint>(repository, name);
   const point = (await open().catch(ignoreDamage))?.summary;
   if (point === undefined) return undefined;
   const stale = new Set(point.staleClusters.map(({ clusterId }) => clusterId));

@@ -25,13 +25,13 @@ export type BytesByAccount = Readonly<Record<string, number>>;
  * The content that was not backed up, because the repository was full. It includes content that was
  * overwritten or deleted afterwards.
  */
-export interface Shortfall {
+export interface SkippedContent {
   /** The time of the first point that lacks some of it, in milliseconds since the epoch. */
   readonly since: number;
   readonly bytes: BytesByAccount;
 }
 
-export function shortfallText({ since, bytes }: Shortfall): string {
+export function skippedContentText({ since, bytes }: SkippedContent): string {
   const amounts = Object.entries(bytes)
     .sort(([, a], [, b]) => b - a)
     .map(([account, size]) => `${Math.ceil(size / 2 ** 20)} MiB in account ${account}`);
@@ -39,7 +39,7 @@ export function shortfallText({ since, bytes }: Shortfall): string {
 }
 
 /** The summary of a point or a snapshot. */
-export interface Point {
+export interface RecoveryPoint {
   readonly number: number;
   /** Identifies the instant at which the data was read. A point and its snapshot have the same id. */
   readonly id: string;
@@ -81,7 +81,7 @@ export interface Point {
   /** The points and snapshots whose content was still being copied. */
   readonly pending: readonly string[];
   /** Set if content was skipped for lack of space since the last complete snapshot. */
-  readonly shortfall?: Shortfall;
+  readonly shortfall?: SkippedContent;
   /**
    * Set on the last point of a hand-over, if it lacks nothing. The server must write another point before it
    * serves again.
@@ -97,7 +97,7 @@ export interface Point {
 }
 
 /** Returns the warning for a snapshot that failed its verification, or none. */
-export const snapshotWarnings = ({ isVerified, time }: Point): readonly string[] =>
+export const snapshotWarnings = ({ isVerified, time }: RecoveryPoint): readonly string[] =>
   isVerified === false
     ? [`the snapshot of ${isoTime(time)} was taken from a damaged database, and may lack keys and objects`]
     : [];
@@ -107,10 +107,10 @@ export const ABANDONED_MS = 120_000;
 
 /** Adds the pending and the skipped content to a summary. A point that lacks anything is not final. */
 export function withPending(
-  { isFinal, ...point }: Point,
+  { isFinal, ...point }: RecoveryPoint,
   pending: ReadonlySet<string>,
-  shortfall?: Shortfall,
-): Point {
+  shortfall?: SkippedContent,
+): RecoveryPoint {
   const lacksNothing = pending.size === 0 && !shortfall && point.staleClusters.length === 0;
   return {
     ...point,
@@ -125,7 +125,7 @@ export function withPending(
  * names of accounts, keys or objects.
  */
 export type Outline = Pick<
-  Point,
+  RecoveryPoint,
   'number' | 'time' | 'previous' | 'timeline' | 'position' | 'journal' | 'rotations'
 >;
 
@@ -145,7 +145,7 @@ export function outlineOf({
   return { number, time, previous, timeline, position, journal, rotations: proofs };
 }
 
-export const pointOfOutline = (outline: Outline, seal: number): Point => ({
+export const pointOfOutline = (outline: Outline, seal: number): RecoveryPoint => ({
   ...outlineOf(outline),
   seal,
   id: '',
@@ -164,7 +164,7 @@ export const pointOfOutline = (outline: Outline, seal: number): Point => ({
 });
 
 export const needsOtherSeal = (
-  { name, summary }: { name: string; summary: Point },
+  { name, summary }: { name: string; summary: RecoveryPoint },
   damage: readonly string[] = [],
 ): BackupError =>
   new BackupError(
@@ -190,7 +190,7 @@ export const isComplete = (index?: Omit<ContentSummary, 'lost'> & { lost: number
   index?.lost === 0 && index.skipped === undefined;
 
 /** The header of a record. Paths are relative to the data folder, and MACs are in base64. */
-export type RecordHead =
+export type RecordHeader =
   | readonly [kind: 'row', table: string, id: string, version: number, mac: string, fault?: 'damaged']
   | readonly [kind: 'unnumbered']
   | readonly [kind: 'block']
@@ -207,7 +207,7 @@ export const offsetOf = ({ range }: FileRef): number => (range === 'whole' ? -1 
 export type CopiedRow = Row & { readonly isDamaged?: true };
 
 export const rowOfRecord = (
-  [, table, id, version, mac, fault]: Extract<RecordHead, { 0: 'row' }>,
+  [, table, id, version, mac, fault]: Extract<RecordHeader, { 0: 'row' }>,
   content: Buffer,
 ): CopiedRow => ({
   table,

@@ -16,7 +16,7 @@ import { hash } from 'node:crypto';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { BackupError, damagedFile, ignoreDamage } from '../errors.ts';
 import { type CopySource, type ReadChunk, readCopy, storedCopies, writeCopy } from './copies.ts';
-import type { Point } from './recovery-point.ts';
+import type { RecoveryPoint } from './recovery-point.ts';
 import type { WritableRepository } from './repository.ts';
 import {
   aliasName,
@@ -54,7 +54,7 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
    * Removes earlier recovery points. Unless the repository refuses the write, the start marker of `kept` MUST
    * be written first, so that readers already ignore those points. `afterEach` runs after each removal.
    */
-  removePointsBefore(kept: Point, afterEach?: () => Promise<void>): Promise<void>;
+  removePointsBefore(kept: RecoveryPoint, afterEach?: () => Promise<void>): Promise<void>;
   /** Removes copies. Their names can be needed again, so they are first listed for later writers. */
   removeCopies(names: readonly string[], checks: RemovalChecks): Promise<void>;
   /**

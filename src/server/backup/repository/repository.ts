@@ -8,7 +8,7 @@ import { basename } from 'node:path';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { damagedFile, missingFile } from '../errors.ts';
 import { IDENTITY_FILE, identityText, noRepository } from './identity.ts';
-import type { Point } from './recovery-point.ts';
+import type { RecoveryPoint } from './recovery-point.ts';
 
 /** A store of files that never change. It MUST NOT recreate a repository that is missing. */
 export interface Repository {
@@ -84,7 +84,7 @@ export const startName = (number: number): string => `start/${digits(number)}`;
 export const numberedName = (folder: string, number: number, id: string): string =>
   `${folder}/${digits(number)}-${id}`;
 
-export const snapshotName = ({ number, id }: Pick<Point, 'number' | 'id'>): string =>
+export const snapshotName = ({ number, id }: Pick<RecoveryPoint, 'number' | 'id'>): string =>
   numberedName('snapshots', number, id);
 
 /** Returns the name of the archive with the ranges that belong to a content index. */
@@ -145,7 +145,7 @@ export const firstRetained = async (repository: Listing): Promise<number> =>
  * Lists the retained points, oldest first. The newest one that was written is listed even if its file is
  * missing.
  */
-export async function listPoints(repository: Listing, first: number): Promise<readonly string[]> {
+export async function listRecoveryPoints(repository: Listing, first: number): Promise<readonly string[]> {
   const ends = (await listNumbered(repository, 'end')).map((name) => pointName(pointNumberOf(name)));
   const names = new Set([...(await listNumbered(repository, 'points')), ...ends]);
   return [...names].filter((name) => pointNumberOf(name) >= first).sort();

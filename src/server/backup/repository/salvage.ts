@@ -10,10 +10,10 @@
 import { ignoreDamage } from '../errors.ts';
 import { LENGTHS_SIZE, MAX_SIZE } from './archive.ts';
 import { COPY_CHUNK } from './copies.ts';
-import type { RecordHead } from './recovery-point.ts';
+import type { RecordHeader } from './recovery-point.ts';
 import type { Repository } from './repository.ts';
 
-type HeadOf<Kind> = Extract<RecordHead, { 0: Kind }>;
+type HeaderOf<Kind> = Extract<RecordHeader, { 0: Kind }>;
 
 /** The size of an encrypted chunk, as in cipher.ts, which the API process must not load. */
 const CHUNK_SIZE = 64 * 1024;
@@ -33,7 +33,7 @@ export async function* salvageRecords<Kind extends keyof typeof MEMBERS>(
   repository: Repository,
   name: string,
   kind: Kind,
-): AsyncGenerator<readonly [HeadOf<Kind>, Buffer]> {
+): AsyncGenerator<readonly [HeaderOf<Kind>, Buffer]> {
   const marker = Buffer.from(`["${kind}",`);
   const chunks = readDespiteDamage(repository, name);
   let rest = Buffer.alloc(0);
@@ -61,7 +61,7 @@ export async function* salvageRecords<Kind extends keyof typeof MEMBERS>(
   }
 }
 
-function parseHead<Kind extends keyof typeof MEMBERS>(bytes: Buffer, kind: Kind): HeadOf<Kind> | undefined {
+function parseHead<Kind extends keyof typeof MEMBERS>(bytes: Buffer, kind: Kind): HeaderOf<Kind> | undefined {
   try {
     const head = JSON.parse(bytes.toString());
     return MEMBERS[kind].every((type, i) => typeof head[i + 1] === type) ? head : undefined;

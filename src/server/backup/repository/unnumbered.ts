@@ -8,7 +8,7 @@ import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { BLOCK_MAX, decodeBlock, encodeBlock, recordSize } from '../../platform/audit/journal/format.ts';
 import { BackupError } from '../errors.ts';
 import type { ArchiveWriter } from './archive.ts';
-import type { RecordHead } from './recovery-point.ts';
+import type { RecordHeader } from './recovery-point.ts';
 
 export async function writeUnnumbered(
   archive: ArchiveWriter,
@@ -28,7 +28,7 @@ export async function writeUnnumbered(
 }
 
 /** Returns the unnumbered events of a record of any kind. Throws BackupError `damaged`. */
-export function unnumberedIn(head: RecordHead, body: Buffer): readonly EncodedEvent[] {
+export function unnumberedIn(head: RecordHeader, body: Buffer): readonly EncodedEvent[] {
   if (head[0] !== 'unnumbered') return [];
   try {
     return decodeBlock(body);

@@ -11,14 +11,14 @@
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import type { Leader, LeaderWork } from '../../platform/database/leader.ts';
-import type { FrontRows } from '../../platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../platform/database/rows-contract.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import type { BackupDeployment } from '../deployment.ts';
 import type { Backup } from '../write/backup.ts';
 import { restoreTable, type Suspension } from './suspension.ts';
 
 interface ActivationParts extends Pick<StartContext, 'log' | 'closing'> {
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   readonly leader: Leader;
   readonly freshRows: Pick<FreshRows, 'mode'>;
   readonly suspension: Suspension;

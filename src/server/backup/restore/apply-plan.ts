@@ -9,7 +9,7 @@ import { journalPath, laterCallsPath } from '../../../base/files/data-files.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { BackupError, damagedFile } from '../errors.ts';
 import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
-import { type CopiedRow, type Point, rowOfRecord } from '../repository/recovery-point.ts';
+import { type CopiedRow, type RecoveryPoint, rowOfRecord } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { unnumberedIn } from '../repository/unnumbered.ts';
 import { toLaterCall } from './later-calls.ts';
@@ -29,7 +29,7 @@ export async function applyPlan(
   const log = new TargetLog(files);
   await log.addFiles(repository, snapshot.summary);
   for (const planned of [snapshot, ...changes]) {
-    const archive = await openArchive<Point>(repository, planned.name);
+    const archive = await openArchive<RecoveryPoint>(repository, planned.name);
     if (archive.hash !== planned.hash) throw damagedFile(planned.name);
     for await (const [head, body] of readRecords(repository, archive)) {
       if (head[0] === 'row') put(rowOfRecord(head, body));
@@ -48,7 +48,7 @@ export async function applyPlan(
  */
 export async function saveLaterCalls(
   repository: Repository,
-  target: Archive<Point>,
+  target: Archive<RecoveryPoint>,
   data: string,
 ): Promise<readonly Archive[]> {
   const point = target.summary;

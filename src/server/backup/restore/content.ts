@@ -20,15 +20,15 @@ import { restoreFromSpans } from './spans.ts';
 import type { TargetBucket } from './target-bucket.ts';
 import type { TargetFiles } from './target-files.ts';
 
-export interface WantedRef extends FileRef {
+export interface RequiredRef extends FileRef {
   /** The table and id of the row. */
   readonly row: string;
 }
 
 /** The content that has yet to be restored. The map's keys begin with `file`, `range` or `list`. */
-export type WantedContent = ReturnType<typeof openDiskMap<WantedRef>>;
+export type RequiredContent = ReturnType<typeof openDiskMap<RequiredRef>>;
 
-function want(wanted: WantedContent, ref: FileRef, row: string): void {
+function want(wanted: RequiredContent, ref: FileRef, row: string): void {
   const place = `${ref.path} ${offsetOf(ref)}`;
   wanted.set(`${ref.range === 'whole' ? 'file' : 'range'} ${place}`, { ...ref, row });
   if (ref.isList) wanted.set(`list ${place}`, { ...ref, row });
@@ -36,7 +36,7 @@ function want(wanted: WantedContent, ref: FileRef, row: string): void {
 
 /** Adds all content that the rows of a data folder refer to. */
 export async function findWanted(
-  wanted: WantedContent,
+  wanted: RequiredContent,
   data: string,
   tables: readonly Table<object>[],
 ): Promise<void> {
@@ -57,7 +57,7 @@ export async function findWanted(
 export async function restoreContent(
   repository: Repository,
   number: number,
-  wanted: WantedContent,
+  wanted: RequiredContent,
   files: TargetFiles,
   bucket: TargetBucket | undefined,
   isSelection = false,

@@ -5,7 +5,7 @@
 
 import { rm } from 'node:fs/promises';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import { holdPath, pendingRestorePath } from '../../../base/files/data-files.ts';
+import { pendingRestorePath, recoveryModePath } from '../../../base/files/data-files.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
 import { parseAccountId, rootArn } from '../../../base/ids.ts';
 import type { VolumeClient } from '../../../keys/volume-host/client.ts';
@@ -121,7 +121,7 @@ async function recordTheft(rows: Rows, now: number): Promise<RowsChange> {
 export async function endRestore({ id }: PendingRestore, data: string, database?: Queryable): Promise<void> {
   if (database !== undefined) await completeRestore(database, id);
   // All accounts are suspended by now.
-  await rm(holdPath(data), { force: true });
+  await rm(recoveryModePath(data), { force: true });
   await rm(pendingRestorePath(data));
   await syncFolder(data);
 }

@@ -7,10 +7,16 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { BackupError, collectDamage, ignoreDamage } from '../errors.ts';
 import type { Archive, ArchiveProof } from '../repository/archive.ts';
-import { checkArchive, isOutline, openArchive, openPoint, readRecords } from '../repository/archive.ts';
+import {
+  checkArchive,
+  isOutline,
+  openArchive,
+  openRecoveryPoint,
+  readRecords,
+} from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
 import { readIdentity } from '../repository/identity.ts';
-import type { ContentSummary, Point } from '../repository/recovery-point.ts';
+import type { ContentSummary, RecoveryPoint } from '../repository/recovery-point.ts';
 import { ABANDONED_MS, isComplete, needsOtherSeal } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
@@ -18,7 +24,7 @@ import {
   findIdentityDamage,
   firstRetained,
   listNumbered,
-  listPoints,
+  listRecoveryPoints,
   pointName,
   rangesName,
   requireRepository,
@@ -28,10 +34,10 @@ import {
 const POLL_MS = 500;
 
 export interface RestorePlan {
-  readonly snapshot: Archive<Point>;
+  readonly snapshot: Archive<RecoveryPoint>;
   /** The names and hashes of the points after the snapshot, oldest first. */
   readonly changes: readonly Pick<ArchiveProof, 'name' | 'hash'>[];
-  readonly target: Archive<Point>;
+  readonly target: Archive<RecoveryPoint>;
   /** Damage that makes a later point unusable. */
   readonly damage: readonly string[];
   /** Damage to files that the restore does not need. */
@@ -54,11 +60,11 @@ export async function planRestore(
   const snapshots = new Set(await listNumbered(repository, 'snapshots'));
   const damage: string[] = [];
   const otherDamage: string[] = [];
-  let chain: { target: Archive<Point>; changes: Pick<ArchiveProof, 'name' | 'hash'>[] } | undefined;
-  let later: Point | undefined;
+  let chain: { target: Archive<RecoveryPoint>; changes: Pick<ArchiveProof, 'name' | 'hash'>[] } | undefined;
+  let later: RecoveryPoint | undefined;
   let fallback: RestorePlan | undefined;
-  for (const name of (await listPoints(repository, first)).toReversed()) {
-    const point = await openPoint(repository, name).catch(collectDamage(damage));
+  for (const name of (await listRecoveryPoints(repository, first)).toReversed()) {
+    const point = await openRecoveryPoint(repository, name).catch(collectDamage(damage));
     if (point === undefined) continue;
     const { summary } = point;
     const isNeeded = chain !== undefined || summary.time <= at;
@@ -74,7 +80,7 @@ export async function planRestore(
     // A damaged snapshot hides no point if an earlier one leads to the same point.
     const needsSnapshot = !summary.hasChanges || summary.number === first;
     if (needsSnapshot || snapshots.has(snapshotName(summary))) {
-      const snapshot = await checkArchive<Point>(repository, snapshotName(summary)).catch(
+      const snapshot = await checkArchive<RecoveryPoint>(repository, snapshotName(summary)).catch(
         collectDamage(needsSnapshot ? damage : otherDamage),
       );
       if (snapshot) {
@@ -108,9 +114,12 @@ export async function planRestore(
 }
 
 /** Returns the time of the newest point before `target` that has all its content, if there is one. */
-export async function lastCompleteTime(repository: Repository, target: Point): Promise<number | undefined> {
+export async function lastCompleteTime(
+  repository: Repository,
+  target: RecoveryPoint,
+): Promise<number | undefined> {
   const hasContent = async (name: string): Promise<boolean> => {
-    const { content, isVerified } = (await openArchive<Point>(repository, name)).summary;
+    const { content, isVerified } = (await openArchive<RecoveryPoint>(repository, name)).summary;
     if (isVerified === false) return false;
     if (content === null) return true;
     await checkArchive(repository, rangesName(content));
@@ -121,7 +130,8 @@ export async function lastCompleteTime(repository: Repository, target: Point): P
   };
   let time: number | undefined;
   for (let number = target.number - 1; number > 0; number--) {
-    const point = (await openArchive<Point>(repository, pointName(number)).catch(ignoreDamage))?.summary;
+    const point = (await openArchive<RecoveryPoint>(repository, pointName(number)).catch(ignoreDamage))
+      ?.summary;
     if (point === undefined) break;
     time ??= point.time;
     if (await hasContent(snapshotName(point)).catch(ignoreDamage)) return time;
@@ -133,9 +143,9 @@ export async function lastCompleteTime(repository: Repository, target: Point): P
 /**
  * Resolves when the content that was pending at `point` is written, or when the server no longer works on it.
  */
-export async function waitForContent(repository: Repository, point: Point): Promise<void> {
+export async function waitForContent(repository: Repository, point: RecoveryPoint): Promise<void> {
   const summaryOf = async (name: string) =>
-    (await openArchive<Point>(repository, name).catch(ignoreDamage))?.summary;
+    (await openArchive<RecoveryPoint>(repository, name).catch(ignoreDamage))?.summary;
   let newest = point;
   for (const name of point.pending)
     while (newest.pending.includes(name)) {

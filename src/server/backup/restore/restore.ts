@@ -27,7 +27,7 @@ import { syncFolder } from '../../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { HSM_BACKUPS_FOLDER } from '../../../keys/hsm-host/files.ts';
-import type { SealedPoint } from '../../../keys/seal/state.ts';
+import type { SealedRecoveryPoint } from '../../../keys/seal/state.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { Row } from '../../platform/database/contract.ts';
 import { PREVIOUS_RELEASE } from '../../platform/database/old-data.ts';
@@ -45,7 +45,7 @@ import { generationOf } from '../../services/s3/index.ts';
 import { BackupError } from '../errors.ts';
 import { proofRow } from '../repository/archive.ts';
 import { folderRepository } from '../repository/folder.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { snapshotWarnings, staleClusterText } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { pointName, requireRepository } from '../repository/repository.ts';
@@ -53,7 +53,7 @@ import { withProgress } from '../verify.ts';
 import { captureTable } from '../volumes/capture.ts';
 import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
 import { applyPlan, saveLaterCalls } from './apply-plan.ts';
-import type { WantedContent, WantedRef } from './content.ts';
+import type { RequiredContent, RequiredRef } from './content.ts';
 import { findWanted, restoreContent } from './content.ts';
 import { lockPartialFolder, partialFolder } from './partial-folder.ts';
 import type { PendingRestore } from './pending-restore.ts';
@@ -117,7 +117,7 @@ export interface RestoreOptions {
   /** Called before the long work, with the time that will be restored and the losses known so far. */
   readonly chosen?: (time: number, losses: readonly string[]) => void;
   /** Called before content is copied. It rejects if the server could not start with the operator's seal. */
-  readonly checkSeal?: (point: SealedPoint) => Promise<void>;
+  readonly checkSeal?: (point: SealedRecoveryPoint) => Promise<void>;
   /** Called with the number of bytes read so far. */
   readonly progress?: (bytes: number) => void;
 }
@@ -210,8 +210,8 @@ async function fill(
   volumes: TargetVolumes | undefined,
 ): Promise<RestoreResult> {
   using files = new TargetFiles(folder);
-  using wanted = openDiskMap<WantedRef>(join(folder, 'wanted.db'));
-  const restored = await restorePoint(options, files, wanted, bucket, volumes);
+  using wanted = openDiskMap<RequiredRef>(join(folder, 'wanted.db'));
+  const restored = await restoreRecoveryPoint(options, files, wanted, bucket, volumes);
   const missing = new Set<string>();
   let more = 0;
   for (const [, { row }] of wanted.entries('')) {
@@ -223,10 +223,10 @@ async function fill(
   return { ...restored, losses: [...restored.losses, ...missing] };
 }
 
-async function restorePoint(
+async function restoreRecoveryPoint(
   options: RestoreOptions,
   files: TargetFiles,
-  wanted: WantedContent,
+  wanted: RequiredContent,
   bucket?: TargetBucket,
   host?: TargetVolumes,
 ): Promise<RestoreResult> {
@@ -260,7 +260,7 @@ async function restorePoint(
   const log = await applyPlan(repository, plan, files, (row) => {
     if (selection?.keeps(row) !== false) rows.add(row);
   });
-  const earlier = await rows.mend(repository, point);
+  const earlier = await rows.repair(repository, point);
   for (const row of keepsBucketOf === undefined ? [] : readClaim(keepsBucketOf)) store.put(row);
   store.finish(point.position);
   await options.checkSeal?.(readSealedPoint(files.folder, point));
@@ -350,7 +350,7 @@ async function restorePoint(
   return result;
 }
 
-function addDamagedRows(folder: string, rows: readonly Row[], { position }: Point): void {
+function addDamagedRows(folder: string, rows: readonly Row[], { position }: RecoveryPoint): void {
   if (rows.length === 0) return;
   using store = openStoreLoader(storePath(folder));
   for (const row of rows) store.put(row);
@@ -372,7 +372,7 @@ async function findCustodians(folder: string): Promise<Pick<PendingRestore, 'cus
   return people ? { custodians: people.map(({ name }) => name) } : {};
 }
 
-function readSealedPoint(folder: string, { seal: generation = 1, time }: Point): SealedPoint {
+function readSealedPoint(folder: string, { seal: generation = 1, time }: RecoveryPoint): SealedRecoveryPoint {
   using db = openReadOnly(storePath(folder), false);
   const row = new Reads(db).get(domainRow.table, domainRow.id);
   return { generation, time, domainState: row === undefined ? new Uint8Array() : decodeState(row).blob };

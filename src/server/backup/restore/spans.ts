@@ -12,11 +12,11 @@ import type { FileRef } from '../../platform/database/table.ts';
 import { matchesGmac } from '../copies/content.ts';
 import { ignoreDamage } from '../errors.ts';
 import { LENGTHS_SIZE, MAX_SIZE, openArchive, readRecords } from '../repository/archive.ts';
-import type { RecordHead } from '../repository/recovery-point.ts';
+import type { RecordHeader } from '../repository/recovery-point.ts';
 import { type Repository, rangesName } from '../repository/repository.ts';
 import type { TargetFiles } from './target-files.ts';
 
-type Span = Extract<RecordHead, { 0: 'span' }>;
+type Span = Extract<RecordHeader, { 0: 'span' }>;
 
 /**
  * Restores the ranges in `wanted` that spans point to. `indexes` are the names of the content indexes, in the

@@ -23,7 +23,7 @@ import { lockholmEvent } from '../../platform/audit/lockholm-event.ts';
 import { framesOfFile, framesOfPoints } from '../copies/log.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { copyName, type Repository } from '../repository/repository.ts';
 import { RESTORED_FRAMES, RESTORED_LOG, type RestoredLog } from './restored-log.ts';
 import type { TargetFiles } from './target-files.ts';
@@ -75,7 +75,7 @@ export class TargetLog {
   }
 
   /** Adds the files that a snapshot names. The entries of a lost one become placeholders. */
-  async addFiles(repository: Repository, snapshot: Point): Promise<void> {
+  async addFiles(repository: Repository, snapshot: RecoveryPoint): Promise<void> {
     const files = snapshot.segments.map(requireLogFile);
     for (const [i, file] of files.entries()) {
       if (await this.#addIfExact(file, (take) => readCopy(repository, copyName(logFilePath(file)), take)))
@@ -140,7 +140,7 @@ export class TargetLog {
   }
 
   /** Ends the journal at a point. The events that had no index at that time get the next ones. */
-  finish({ node, journal }: Point, unnumbered: readonly EncodedEvent[]): void {
+  finish({ node, journal }: RecoveryPoint, unnumbered: readonly EncodedEvent[]): void {
     const { first, size } = journal;
     for (const [i, event] of unnumbered.entries())
       this.addFrames(

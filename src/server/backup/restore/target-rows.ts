@@ -13,7 +13,7 @@ import type { Table } from '../../platform/database/table.ts';
 import { findRows, type RowRecord, rowKey } from '../copies/rows.ts';
 import { ignoreDamage } from '../errors.ts';
 import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
-import type { CopiedRow, Point } from '../repository/recovery-point.ts';
+import type { CopiedRow, RecoveryPoint } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 
 const isSame = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;
@@ -58,13 +58,13 @@ export class TargetRows {
    * that they came from. The first start MUST authenticate those: the restore writes the files that a row
    * names, so a forged one could replace the journal.
    */
-  async mend(repository: Repository, point: Point): Promise<readonly Archive[]> {
+  async repair(repository: Repository, point: RecoveryPoint): Promise<readonly Archive[]> {
     if (this.#damaged.size === 0) return [];
     const damaged = this.#damaged;
     const opened = new Map<string, Archive>();
     const used = new Set<string>();
     async function readWhole(name: string): Promise<readonly RowRecord[]> {
-      const archive = await openArchive<Point>(repository, name);
+      const archive = await openArchive<RecoveryPoint>(repository, name);
       // The first start cannot authenticate the archives of an earlier seal.
       if (archive.summary.seal !== point.seal) return [];
       const records: RowRecord[] = [];

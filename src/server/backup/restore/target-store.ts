@@ -14,14 +14,14 @@ import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import { hasVolumeHost, listDisks } from '../../services/ec2/index.ts';
 import { generationOf } from '../../services/s3/index.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
-import type { Point } from '../repository/recovery-point.ts';
-import type { WantedContent } from './content.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
+import type { RequiredContent } from './content.ts';
 import { isOfSingleServer, type PendingRestore, readPendingRestore } from './pending-restore.ts';
 
 /** Rejects with BackupError if the backup has anything that only a data folder can hold. */
 export async function requireNoLocalData(
-  { clusters, staleClusters }: Point,
-  wanted: WantedContent,
+  { clusters, staleClusters }: RecoveryPoint,
+  wanted: RequiredContent,
   folder: string,
   { hasBucket, hasVolumeFolder }: Readonly<Record<'hasBucket' | 'hasVolumeFolder', boolean>>,
 ): Promise<void> {
@@ -55,7 +55,7 @@ export async function moveRows(folder: string, database: Database, { id }: Pendi
   await moveBundles(folder, database);
   await loadRows(
     database,
-    closing.adopt(await store.cut(), (cut) => cut.close()),
+    closing.adopt(await store.readSnapshot(), (readSnapshot) => readSnapshot.close()),
     id,
   );
 }

@@ -22,7 +22,7 @@ import { ServiceError } from '../../../base/errors.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import type { PipelineCall } from '../../platform/api/call.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
-import type { FrontRows, Stored } from '../../platform/database/rows-contract.ts';
+import type { ApiProcessRows, Stored } from '../../platform/database/rows-contract.ts';
 import { HAND_OVER_ROW, type HandOverRecord, handOverTable } from '../nodes/records.ts';
 
 /**
@@ -33,15 +33,15 @@ const ALLOWED_WHILE_PAUSED = ['GetStatus', 'BeginHandOver', 'DescribeHandOver', 
 
 /** This node's view of the hand-over row. */
 export class HandOver {
-  readonly #rows: FrontRows;
+  readonly #rows: ApiProcessRows;
   readonly #listeners = new Set<() => void>();
   #record: HandOverRecord | undefined;
 
-  private constructor(rows: FrontRows) {
+  private constructor(rows: ApiProcessRows) {
     this.#rows = rows;
   }
 
-  static async open(rows: FrontRows): Promise<HandOver> {
+  static async open(rows: ApiProcessRows): Promise<HandOver> {
     const handOver = new HandOver(rows);
     rows.watch(handOverTable, (changes) =>
       changes === 'unknown' || changes.some(({ id }) => id === HAND_OVER_ROW) ? handOver.load() : undefined,

@@ -18,7 +18,7 @@ import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { type Disk, listDisks } from '../../services/ec2/index.ts';
 import { BackupError } from '../errors.ts';
-import type { Shortfall } from '../repository/recovery-point.ts';
+import type { SkippedContent } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import { withSkipped } from '../write/skipped-content.ts';
@@ -40,7 +40,7 @@ export interface ChangesParts {
   readonly reserve: Reserve;
   /** Whether content was skipped, so that the repository may lack blocks of any full capture. */
   readonly hasShortfall: () => boolean;
-  /** See `PointWriter.copied`. */
+  /** See `RecoveryPointWriter.copied`. */
   readonly copied: () => Promise<void>;
   readonly remove: (names: readonly string[]) => Promise<void>;
 }
@@ -88,7 +88,7 @@ export class VolumeChanges {
   }
 
   /** Returns the shortfall with the volume changes added that did not fit into the repository. */
-  addSkippedTo(shortfall: Shortfall | undefined): Shortfall | undefined {
+  addSkippedTo(shortfall: SkippedContent | undefined): SkippedContent | undefined {
     return this.#skipped
       .values()
       .reduce((sum, { account, since, bytes }) => withSkipped(sum, since, { [account]: bytes }), shortfall);

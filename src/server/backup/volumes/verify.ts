@@ -7,7 +7,7 @@ import { decodeRow } from '../../platform/database/row-content.ts';
 import { collectDamage, damagedFile, ignoreDamage } from '../errors.ts';
 import { openArchive, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
-import { type Point, rowOfRecord } from '../repository/recovery-point.ts';
+import { type RecoveryPoint, rowOfRecord } from '../repository/recovery-point.ts';
 import { pointName, type Repository } from '../repository/repository.ts';
 import { planRestore } from '../restore/plan.ts';
 import { blockCopy, type Capture, captureTable, isDifferential, Manifest, manifestCopy } from './capture.ts';
@@ -17,7 +17,7 @@ import { blockCopy, type Capture, captureTable, isDifferential, Manifest, manife
  * writes a later point, and then removes the manifest. So a capture is skipped if a later point exists and
  * its manifest is gone.
  */
-export async function verifyChanges(repository: Repository, head: Point): Promise<readonly string[]> {
+export async function verifyChanges(repository: Repository, head: RecoveryPoint): Promise<readonly string[]> {
   // An on-demand backup has a new full capture of each volume.
   const captures = head.isLone ? [] : await readCaptures(repository).catch(ignoreDamage);
   const damage: string[] = [];

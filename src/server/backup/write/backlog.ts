@@ -11,7 +11,7 @@
 
 import type { CommitResult, RowRef, Store, StoreChange } from '../../platform/database/contract.ts';
 import type { Leader } from '../../platform/database/leader.ts';
-import type { FrontRows } from '../../platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../platform/database/rows-contract.ts';
 import { keyTable, materialTable } from '../../services/kms/index.ts';
 import type { Backup } from './backup.ts';
 import type { ContinuousParts } from './continuous-parts.ts';
@@ -26,8 +26,8 @@ export interface NewKey {
   readonly isInHsm: boolean;
 }
 
-export interface BackupWriterParts extends Omit<ContinuousParts, 'beforeCut' | 'term'> {
-  readonly rows: FrontRows;
+export interface BackupWriterParts extends Omit<ContinuousParts, 'beforeReadSnapshot' | 'term'> {
+  readonly rows: ApiProcessRows;
   readonly leader: Leader;
 }
 

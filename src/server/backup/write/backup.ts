@@ -3,9 +3,9 @@
  * (continuous.ts) or the leader of a high-availability cluster does (../nodes/shared-backup.ts).
  */
 
-import type { MendedFile } from '../copies/contract.ts';
+import type { RepairedFile } from '../copies/contract.ts';
 import type { Archive } from '../repository/archive.ts';
-import type { Point, Shortfall } from '../repository/recovery-point.ts';
+import type { RecoveryPoint, SkippedContent } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { VolumeAge } from '../volumes/changes.ts';
 import type { SaveWait } from './deadlines.ts';
@@ -27,13 +27,13 @@ export interface BackupState {
   readonly isWaiting?: boolean;
   /** The id of the repository, once it has been opened. */
   readonly id?: string;
-  readonly newest?: Pick<Point, 'time' | 'staleClusters'> & {
+  readonly newest?: Pick<RecoveryPoint, 'time' | 'staleClusters'> & {
     /** The images of HSM clusters. Absent if an earlier version published the state. */
-    readonly clusters?: Point['clusters'];
+    readonly clusters?: RecoveryPoint['clusters'];
     /** The size of the journal in that point. Absent if an earlier version published the state. */
     readonly logSize?: number;
   };
-  readonly shortfall?: Shortfall;
+  readonly shortfall?: SkippedContent;
   readonly space?: MeasuredSpace;
   /** The number of points and snapshots whose content is still being copied. */
   readonly incomplete: number;
@@ -48,7 +48,7 @@ export interface BackupState {
 }
 
 export interface DrainResult {
-  readonly point: Point;
+  readonly point: RecoveryPoint;
   /** Describes the content that the server could not read, if there is any. */
   readonly lost: string | undefined;
 }
@@ -62,7 +62,7 @@ export interface BackupWriter {
   /** Copies what is pending while clients may still be writing, so that a later `drain` has less to do. */
   catchUp(signal: AbortSignal): Promise<void>;
   /** Writes a point with all its content, even while `ContinuousParts.isClosed`. See `Point.isFinal`. */
-  writeLastPoint(isFinal: boolean): Promise<Point>;
+  writeLastPoint(isFinal: boolean): Promise<RecoveryPoint>;
   /** Writes a point. It is skipped if nothing has changed, unless the last point was final. */
   writePoint(): Promise<void>;
 }
@@ -80,7 +80,7 @@ export interface Backup {
   start(): Promise<void>;
   stop(): Promise<void>;
   /** Returns the newest point, without writing to the repository. */
-  peek(): Promise<Archive<Point> | undefined>;
+  peek(): Promise<Archive<RecoveryPoint> | undefined>;
   /** Runs `work`, which MUST only read from the repository. */
   read<T>(work: (repository: RepositoryAccess) => Promise<T>): Promise<T>;
   /** Starts a point soon, if this process writes the repository. */
@@ -102,5 +102,5 @@ export interface Backup {
    */
   prune(allowsIncomplete?: boolean): Promise<number>;
   /** See `BackupCopies.mend`. */
-  mend(names: readonly string[]): Promise<readonly MendedFile[]>;
+  repair(names: readonly string[]): Promise<readonly RepairedFile[]>;
 }

@@ -5,7 +5,7 @@ import type { FileRef } from '../../platform/database/table.ts';
 import { AlteredObject, type ContentBucket, MissingObject } from '../../services/s3/index.ts';
 import { COPY_CHUNK, checked } from '../repository/copies.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
-import type { Patiently } from './retries.ts';
+import type { WithRetries } from './retries.ts';
 
 function ignoreLost(error: unknown): undefined {
   if (!(error instanceof MissingObject || error instanceof AlteredObject)) throw error;
@@ -15,12 +15,12 @@ function ignoreLost(error: unknown): undefined {
 export class BucketContent {
   readonly #bucket: Pick<ContentBucket, 'locate'>;
   readonly #repository: RepositoryAccess;
-  readonly #patiently: Patiently;
+  readonly #withRetries: WithRetries;
 
-  constructor(bucket: Pick<ContentBucket, 'locate'>, repository: RepositoryAccess, patiently: Patiently) {
+  constructor(bucket: Pick<ContentBucket, 'locate'>, repository: RepositoryAccess, withRetries: WithRetries) {
     this.#bucket = bucket;
     this.#repository = repository;
-    this.#patiently = patiently;
+    this.#withRetries = withRetries;
   }
 
   /**
@@ -30,7 +30,7 @@ export class BucketContent {
   async copy(name: string, generation: string, ref: FileRef): Promise<boolean> {
     const { min, max } = assertDefined(ref.sizes, 'sizes of an object');
     if (await this.#repository.copy(name, null)) return true;
-    return this.#patiently(async () => {
+    return this.#withRetries(async () => {
       const source = await this.#bucket.locate(generation).open();
       const read = async (at: number) => {
         const chunk = await source.fill(Buffer.allocUnsafe(COPY_CHUNK), at).catch(ignoreLost);
@@ -49,6 +49,6 @@ export class BucketContent {
 
   /** Reads a small object, which backups store as a range of a pack file. Returns undefined if it is lost. */
   read(generation: string, size: number): Promise<Buffer | undefined> {
-    return this.#patiently(async () => this.#bucket.locate(generation).readSmall(size)).catch(ignoreLost);
+    return this.#withRetries(async () => this.#bucket.locate(generation).readSmall(size)).catch(ignoreLost);
   }
 }

@@ -12,7 +12,7 @@ import { ignoreDamage } from '../errors.ts';
 import { getBackup } from '../record.ts';
 import { type Archive, checkArchive } from '../repository/archive.ts';
 import { IDENTITY_FILE, identityText } from '../repository/identity.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import {
   findIdentityDamage,
   firstRetained,
@@ -53,7 +53,7 @@ export async function checkChain(
   const now = source.clock.now();
   const found: string[] = [];
   const read = (name: string) =>
-    checkArchive<Point>(repository, name).catch(
+    checkArchive<RecoveryPoint>(repository, name).catch(
       (error: unknown) => ignoreDamage(error) ?? void found.push(name),
     );
   let checked = damage.checked?.snapshot === snapshot.id ? damage.checked : undefined;
@@ -74,10 +74,10 @@ export async function checkChain(
   for (let number = snapshot.number; number <= last && found.length < MAX_FOUND; number++) {
     const name = pointName(number);
     if (!listed.has(name)) found.push(name);
-    const point: Archive<Point> | undefined =
+    const point: Archive<RecoveryPoint> | undefined =
       listed.has(name) && number > checked.number ? await read(name) : undefined;
     if (point === undefined) continue;
-    const summary: Point = point.summary;
+    const summary: RecoveryPoint = point.summary;
     const hash: string = point.hash;
     if (!summary.hasChanges && number > snapshot.number) found.push(snapshotName(summary));
     else if (checked.number === number - 1 && summary.previous !== checked.hash)
@@ -90,7 +90,7 @@ export async function checkChain(
 }
 
 /** Writes the identity file and the start marker again if they are damaged or missing. */
-export async function mendMarkers(
+export async function repairMarkers(
   repository: Repository,
   { rows, report }: Pick<BackupSource, 'rows' | 'report'>,
   id: string,

@@ -31,7 +31,7 @@ import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import { blockPath, type Capture, captureTable, Manifest, manifestPath } from '../volumes/capture.ts';
 import { IntactRows } from '../volumes/intact-rows.ts';
 import { BucketContent } from './bucket-content.ts';
-import { type Patiently, patienceOf } from './retries.ts';
+import { createRetrier, type WithRetries } from './retries.ts';
 import type { BackupSource } from './source.ts';
 
 /** This many references are sorted together, so that neighbouring ranges share a read. */
@@ -78,7 +78,7 @@ export class ContentWriter {
   readonly #repository: RepositoryAccess;
   readonly #source: BackupSource;
   readonly #bucket: BucketContent | undefined;
-  readonly #patiently: Patiently;
+  readonly #withRetries: WithRetries;
   readonly #index: ArchiveWriter;
   readonly #archive: ArchiveWriter;
   readonly #files: ContentRef[] = [];
@@ -106,8 +106,8 @@ export class ContentWriter {
     reserve?: Reserve,
   ) {
     this.#reserve = reserve;
-    this.#patiently = patienceOf(repository, isLone);
-    this.#bucket = source.bucket && new BucketContent(source.bucket, repository, this.#patiently);
+    this.#withRetries = createRetrier(repository, isLone);
+    this.#bucket = source.bucket && new BucketContent(source.bucket, repository, this.#withRetries);
     this.#name = name;
     this.#repository = repository;
     this.#source = source;
@@ -183,7 +183,7 @@ export class ContentWriter {
       else this.#addRef(ref, row, account);
       if (!ref.isList) continue;
       const list = () => this.#source.listedFiles(table, stored);
-      const listed = await this.#patiently(list).catch((error: unknown) => {
+      const listed = await this.#withRetries(list).catch((error: unknown) => {
         // These failures are temporary, so the copy is retried.
         if (error instanceof EngineError || error instanceof StoreError || error instanceof BucketError)
           throw error;
@@ -309,7 +309,7 @@ export class ContentWriter {
   async #copyFrom(path: string, row: string, read: () => Promise<Uint8Array | undefined>): Promise<void> {
     const isCopied =
       (await this.#repository.copy(copyName(path), null)) ||
-      (await this.#repository.copy(copyName(path), (await this.#patiently(read)) ?? null));
+      (await this.#repository.copy(copyName(path), (await this.#withRetries(read)) ?? null));
     await (isCopied ? this.#index.add(['file', path]) : this.#addLost(path, row));
   }
 
@@ -324,7 +324,7 @@ export class ContentWriter {
     // Try the repository first, so that a capture which is already there does not need the host.
     const manifest =
       (await Manifest.readFromRepository(repository, capture)) ??
-      (await this.#patiently(() => captures.readManifest(capture)));
+      (await this.#withRetries(() => captures.readManifest(capture)));
     if (manifest === undefined) return this.#addLost(path, capture.disk);
     await this.#copyFrom(path, capture.disk, async () => manifest.bytes);
     const account = (await this.#accountsOfDisks()).get(capture.disk) ?? capture.disk;

@@ -3,7 +3,7 @@
 import type { Log } from '../../../base/log.ts';
 import type { Term } from '../../../base/scheduling/term.ts';
 import type { BackupError } from '../errors.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { SessionParts } from './rollback-check.ts';
 
 export interface ContinuousParts extends SessionParts {
@@ -12,7 +12,7 @@ export interface ContinuousParts extends SessionParts {
    * Called before each read snapshot of the database. The function that it returns is called once the
    * recovery point is durable.
    */
-  readonly beforeCut: () => (point: Point) => Promise<void>;
+  readonly beforeReadSnapshot: () => (point: RecoveryPoint) => Promise<void>;
   readonly isDiskNearlyFull: () => boolean;
   /** Called if the server is behind its repository. It MUST stop the server. */
   readonly behind: (error: BackupError) => void;

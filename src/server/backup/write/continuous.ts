@@ -18,11 +18,11 @@ import { repeat } from '../../../base/scheduling/repeat.ts';
 import { retry } from '../../../base/scheduling/retry.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { isDatabaseDown } from '../../platform/database/contract.ts';
-import type { MendedFile } from '../copies/contract.ts';
+import type { RepairedFile } from '../copies/contract.ts';
 import { BackupError, FileDamage } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { isRefusedWrite } from '../repository/reserve.ts';
 import { type Backup, type BackupState, type BackupWriter, POINT_IS_WAITING } from './backup.ts';
@@ -147,7 +147,7 @@ export class ContinuousBackup implements Backup {
   }
 
   /** Returns the newest point, without writing to the repository. */
-  peek(): Promise<Archive<Point> | undefined> {
+  peek(): Promise<Archive<RecoveryPoint> | undefined> {
     return this.read((repository) => readNewest(repository, this.#parts.source));
   }
 
@@ -200,7 +200,7 @@ export class ContinuousBackup implements Backup {
     return assertDefined(this.#session?.snapshots().at(-1), 'snapshot').time;
   }
 
-  async mend(names: readonly string[]): Promise<readonly MendedFile[]> {
+  async repair(names: readonly string[]): Promise<readonly RepairedFile[]> {
     if (this.writer === undefined) throw new BackupError('unavailable', 'the backup is not running');
     for (const name of names) this.#damage.add(name);
     this.#damage.mayBeRepaired = true;
@@ -306,7 +306,7 @@ export class ContinuousBackup implements Backup {
       const withSnapshot = this.#wantsSnapshot;
       this.#wantsSnapshot = false;
       this.#nextPoint = performance.now() + POINT_EVERY_MS;
-      const [saved, point] = [this.#parts.beforeCut(), ++this.#pointsBegun];
+      const [saved, point] = [this.#parts.beforeReadSnapshot(), ++this.#pointsBegun];
       const time = this.#parts.source.clock.now();
       await saved(await writer.write(withSnapshot, isClosed && last?.isFinal));
       gauge.update(time);

@@ -10,9 +10,9 @@
  */
 
 import { JOURNAL_FOLDER } from '../../../base/files/data-files.ts';
-import type { MendedFile } from '../copies/contract.ts';
+import type { RepairedFile } from '../copies/contract.ts';
 import { IDENTITY_FILE } from '../repository/identity.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { pointNumberOf } from '../repository/repository.ts';
 import type { BackupSource } from './source.ts';
@@ -64,17 +64,17 @@ export class KnownDamage {
     this.#due.add(name);
   }
 
-  outcomeOf(name: string): MendedFile {
+  outcomeOf(name: string): RepairedFile {
     return { name, outcome: this.#damaged.get(name) ?? 'mended' };
   }
 
   /** Whether the points after this snapshot cannot be restored. */
-  breaksChain(snapshot: Point | undefined): boolean {
+  breaksChain(snapshot: RecoveryPoint | undefined): boolean {
     return this.due.some((name) => /^(?:points|snapshots)\//.test(name) && !precedes(name, snapshot));
   }
 
   /** Reports as settled the files that neither this snapshot nor the points after it need. */
-  settleBefore(snapshot: Point | undefined): void {
+  settleBefore(snapshot: RecoveryPoint | undefined): void {
     this.settle(this.due.filter((name) => !isCopy(name) && precedes(name, snapshot)));
   }
 
@@ -104,7 +104,7 @@ export class KnownDamage {
   }
 }
 
-const precedes = (name: string, snapshot: Point | undefined): boolean =>
+const precedes = (name: string, snapshot: RecoveryPoint | undefined): boolean =>
   snapshot !== undefined &&
   pointNumberOf(name) < snapshot.number &&
   !snapshot.clusters.some(({ copy }) => copy === name);

@@ -5,7 +5,7 @@
 
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { type BackupSource, findTable, type Instant } from './source.ts';
 
 const IDLE_MS = 60_000;
@@ -17,16 +17,16 @@ const IDLE_CHANGES = 1000;
  */
 export function describeInstant(
   source: BackupSource,
-  { cut, extent: journal }: Instant,
-  before: Point | undefined,
+  { readSnapshot, extent: journal }: Instant,
+  before: RecoveryPoint | undefined,
 ) {
   const { node, writer, data, deployment, lockholm, timeline, domain } = source;
   const { sealGeneration: seal } = domain.inForce;
-  const { schema, position } = cut;
+  const { schema, position } = readSnapshot;
   const folder = deployment.pointFolder(data);
   const hasChanges =
     before?.schema === schema &&
-    BigInt(before.position) >= BigInt(cut.feedStart) &&
+    BigInt(before.position) >= BigInt(readSnapshot.feedStart) &&
     before.journal.size >= journal.first;
   return {
     id: randomUUID(),
@@ -48,8 +48,12 @@ export function describeInstant(
 }
 
 /** Whether a point can be skipped, because the previous one is recent and has the same state. */
-export async function addsNothing(point: Point, before: Point, source: BackupSource): Promise<boolean> {
-  const state = ({ journal, clusters, staleClusters, isFinal, folder = '' }: Point) =>
+export async function addsNothing(
+  point: RecoveryPoint,
+  before: RecoveryPoint,
+  source: BackupSource,
+): Promise<boolean> {
+  const state = ({ journal, clusters, staleClusters, isFinal, folder = '' }: RecoveryPoint) =>
     canonicalJson([journal, clusters, staleClusters, isFinal === true, folder]);
   return (
     state(point) === state(before) &&
@@ -63,7 +67,7 @@ export async function addsNothing(point: Point, before: Point, source: BackupSou
  * Whether all commits since the point are heartbeats. Nodes commit every second even when they are idle, but
  * only to tables that are in no backup.
  */
-async function hasOnlyHeartbeats({ position }: Point, source: BackupSource): Promise<boolean> {
+async function hasOnlyHeartbeats({ position }: RecoveryPoint, source: BackupSource): Promise<boolean> {
   const changes = await source.store.changes(position, IDLE_CHANGES);
   return (
     changes.length < IDLE_CHANGES &&

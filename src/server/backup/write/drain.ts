@@ -6,7 +6,7 @@
 import { assertDefined } from '../../../base/ids.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { BackupError } from '../errors.ts';
-import { type Point, shortfallText } from '../repository/recovery-point.ts';
+import { type RecoveryPoint, skippedContentText } from '../repository/recovery-point.ts';
 import type { BackupWriter } from './backup.ts';
 import type { BackupSession } from './session.ts';
 
@@ -59,8 +59,8 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
   async function writeWithContent(
     { writer }: BackupSession,
     last?: { readonly isFinal: boolean },
-  ): Promise<Point> {
-    async function write(): Promise<Point> {
+  ): Promise<RecoveryPoint> {
+    async function write(): Promise<RecoveryPoint> {
       await parts.writePoint(last);
       if ((await parts.open()).writer !== writer)
         throw new BackupError('unavailable', 'the repository has failed');
@@ -71,7 +71,7 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
   }
 
   /** Writes points until nothing is pending, because background work may add content during the copy. */
-  async function writeLastPoint(session: BackupSession, isFinal: boolean): Promise<Point> {
+  async function writeLastPoint(session: BackupSession, isFinal: boolean): Promise<RecoveryPoint> {
     const point = await writeWithContent(session, { isFinal });
     return point.pending.length === 0 ? point : writeLastPoint(session, isFinal);
   }
@@ -102,7 +102,8 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
           writeWithContent(session).then(() => Promise.reject(error)),
         );
         const point = await writeWithContent(session);
-        if (point.shortfall) return { point, lost: `the repository lacks ${shortfallText(point.shortfall)}` };
+        if (point.shortfall)
+          return { point, lost: `the repository lacks ${skippedContentText(point.shortfall)}` };
         return { point, lost: session.lacksContent() ? LOST : undefined };
       }),
     writeLastPoint: (isFinal) => run((session) => writeLastPoint(session, isFinal)),

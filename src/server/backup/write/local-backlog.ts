@@ -8,7 +8,7 @@ import { unsavedKeysPath } from '../../../base/files/data-files.ts';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import type { CommitResult, Store, StoreChange } from '../../platform/database/contract.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { Backlog, BackupWriterParts, NewKey } from './backlog.ts';
 import type { Backup } from './backup.ts';
 import { ContinuousBackup } from './continuous.ts';
@@ -72,11 +72,11 @@ export class LocalBacklog implements Backlog {
   }
 
   async createBackup(parts: BackupWriterParts): Promise<Backup> {
-    return new ContinuousBackup({ ...parts, beforeCut: () => this.#beforeCut() });
+    return new ContinuousBackup({ ...parts, beforeReadSnapshot: () => this.#beforeReadSnapshot() });
   }
 
-  /** See `ContinuousParts.beforeCut`. */
-  #beforeCut(): (point: Point) => Promise<void> {
+  /** See `ContinuousParts.beforeReadSnapshot`. */
+  #beforeReadSnapshot(): (point: RecoveryPoint) => Promise<void> {
     const commits = this.#commits;
     return async ({ staleClusters }) => {
       const before = this.keys.size;

@@ -26,28 +26,32 @@ import type { LogAuthenticator } from '../../platform/database/rows-contract.ts'
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { type ArchiveWriter, openArchive, proofRow } from '../repository/archive.ts';
 import { COPY_CHUNK, type ReadChunk } from '../repository/copies.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, listNumbered } from '../repository/repository.ts';
 import type { BackupSource, Instant } from './source.ts';
 
-export interface CutParts {
-  readonly store: Pick<JournalStore, 'cut'>;
+export interface ReadSnapshotParts {
+  readonly store: Pick<JournalStore, 'readSnapshot'>;
   readonly journal: Pick<ServerJournal, 'catchUp' | 'readBlocks' | 'size'>;
   readonly authenticator: LogAuthenticator;
 }
 
 /** Opens a read snapshot of the rows and the journal, both at the same instant. */
-export async function cutInstant({ store, journal, authenticator }: CutParts): Promise<Instant> {
+export async function snapshotInstant({
+  store,
+  journal,
+  authenticator,
+}: ReadSnapshotParts): Promise<Instant> {
   await journal.catchUp();
-  const { rows: cut, journal: stored } = await store.cut();
+  const { rows: readSnapshot, journal: stored } = await store.readSnapshot();
   try {
     const log = await snapshotLog({ store: stored, authenticator });
     const { first, size, unnumbered } = log;
     const lastEvent = size > first ? await eventAt(log, size - 1) : '';
     const segments = new Set(await log.partitions());
     return {
-      cut,
+      readSnapshot,
       unnumbered,
       extent: { first, size, lastEvent },
       segments,
@@ -57,7 +61,7 @@ export async function cutInstant({ store, journal, authenticator }: CutParts): P
       },
     };
   } catch (error) {
-    await cut.close();
+    await readSnapshot.close();
     throw error;
   }
 }
@@ -67,7 +71,7 @@ export async function cutInstant({ store, journal, authenticator }: CutParts): P
  * read snapshot.
  */
 async function* readBlocks(
-  journal: CutParts['journal'],
+  journal: ReadSnapshotParts['journal'],
   from: number,
   end: number,
 ): AsyncGenerator<JournalBlock> {
@@ -125,7 +129,7 @@ async function findEarlierFiles(
   { extent }: Instant,
 ): Promise<{ readonly files: readonly LogFile[]; readonly isTrusted: boolean }> {
   const name = (await listNumbered(repository, 'snapshots')).at(-1);
-  const snapshot = name && (await openArchive<Point>(repository, name).catch(ignoreDamage));
+  const snapshot = name && (await openArchive<RecoveryPoint>(repository, name).catch(ignoreDamage));
   if (!snapshot || !Array.isArray(snapshot.summary.segments)) return { files: [], isTrusted: false };
   const files = snapshot.summary.segments.flatMap((path) => parseLogFilePath(path) ?? []);
   const [isAuthentic] = await authenticator.verify([proofRow(snapshot)]);

@@ -11,11 +11,11 @@ import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { BackupError, FileDamage, ignoreDamage } from '../errors.ts';
 import { getBackup, updateBackup, withIncompletePoints, withoutPointsBefore } from '../record.ts';
 import { checkArchive } from '../repository/archive.ts';
-import { isComplete, type Point, shortfallText } from '../repository/recovery-point.ts';
+import { isComplete, type RecoveryPoint, skippedContentText } from '../repository/recovery-point.ts';
 import { firstRetained, pointName, requireRepository, snapshotName } from '../repository/repository.ts';
 import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import type { VolumeChanges } from '../volumes/changes.ts';
-import { type ChainParts, checkChain, mendMarkers } from './chain.ts';
+import { type ChainParts, checkChain, repairMarkers } from './chain.ts';
 import type { KnownSnapshot } from './prune.ts';
 import { listSnapshots, listSnapshotsOfEarlierSeals, type Pruner, requireSoleWriter } from './prune.ts';
 import {
@@ -28,7 +28,7 @@ import {
   requireCurrentRows,
   requireIntactDatabase,
 } from './prune-errors.ts';
-import type { PointWriter } from './recovery-point-writer.ts';
+import type { RecoveryPointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
 import { removeSuperseded, type SupersededOptions } from './superseded.ts';
 
@@ -54,7 +54,7 @@ export interface MaintenanceParts extends ChainParts {
   readonly guard: Pick<ClockGuard, 'check'>;
   readonly pruner: Pruner;
   readonly reserve: Reserve;
-  readonly writer: PointWriter;
+  readonly writer: RecoveryPointWriter;
   readonly volumes: VolumeChanges;
   readonly state: SessionState;
 }
@@ -78,7 +78,7 @@ export async function maintain(
   now: boolean,
   allowsIncomplete: boolean,
 ): Promise<void> {
-  await mendChain(parts, writePoint);
+  await repairChain(parts, writePoint);
   await completeSnapshots(parts);
   if (parts.state.isSuccessor) parts.pruner.repository.rereadRemovals();
   const run = () =>
@@ -96,9 +96,9 @@ export async function maintain(
  * Begins a new chain if the newest point cannot be restored. It does not wait for volumes or for the content
  * of earlier points.
  */
-async function mendChain(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
+async function repairChain(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
   const { id, source, pruner, writer, state, damage } = parts;
-  await mendMarkers(pruner.repository, source, id);
+  await repairMarkers(pruner.repository, source, id);
   const last = writer.lastNumber;
   const snapshot = (await listSnapshots(pruner.repository, source)).at(-1);
   if (snapshot !== undefined) await checkChain(pruner.repository, parts, snapshot, last);
@@ -142,7 +142,7 @@ async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint)
   if (writer.shortfall.current && (await removeExpiredContent(parts))) parts.reserve.resume();
 }
 
-const attemptOf = ({ state }: PruningParts, kept: Point): string =>
+const attemptOf = ({ state }: PruningParts, kept: RecoveryPoint): string =>
   `${kept.id} ${state.snapshots.at(-1)?.id}`;
 
 /**
@@ -196,7 +196,7 @@ async function makeSpaceForNewest(parts: MaintenanceParts): Promise<boolean> {
   if (await pruner.repository.keepsVersions()) return false;
   const skipped = Object.values(newest.skipped).reduce((sum, bytes) => sum + bytes, 0);
   const minBytes = await reserve.missingFor(skipped * FILE_OVERHEAD + 2 * newest.size);
-  return minBytes > 0 && thin(parts, base, { onlyComplete: false, minBytes });
+  return minBytes > 0 && removeSupersededContent(parts, base, { onlyComplete: false, minBytes });
 }
 
 /** Takes the snapshot for which `makeSpaceForNewest` has removed content. Rejects unless it is complete. */
@@ -224,7 +224,7 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
   if (newest.skipped && !allowsIncomplete)
     throw new BackupError(
       'damaged',
-      `a new snapshot lacks ${shortfallText({ since: newest.time, bytes: newest.skipped })}. ` +
+      `a new snapshot lacks ${skippedContentText({ since: newest.time, bytes: newest.skipped })}. ` +
         `Add space, or discard the last recovery point that has all its content with ${ALLOW_INCOMPLETE}`,
     );
   if (unread.length > 0 && !allowsIncomplete)
@@ -253,7 +253,8 @@ export async function freeSpace(parts: PruningParts, now: boolean, allowsIncompl
     );
   const base = complete ?? (allowsIncomplete ? state.snapshots.at(-1) : undefined);
   if (!now) await removeExpiredContent(parts);
-  else if (base !== undefined) await thin(parts, base, { onlyComplete: !allowsIncomplete });
+  else if (base !== undefined)
+    await removeSupersededContent(parts, base, { onlyComplete: !allowsIncomplete });
 }
 
 /**
@@ -268,14 +269,18 @@ async function removeExpiredContent(parts: PruningParts): Promise<boolean> {
   const until = time - days() * DAY_MS;
   if (base === undefined || (await guard.check(time)) !== undefined) return false;
   if (state.snapshots.some((each) => each.number <= base.number && each.time > until)) return false;
-  return thin(parts, base, { onlyComplete: true, until });
+  return removeSupersededContent(parts, base, { onlyComplete: true, until });
 }
 
 /**
  * Runs `removeSuperseded`, and records that earlier points are incomplete. The record changes last, because
  * the data's disk may be full too.
  */
-async function thin(parts: PruningParts, base: Point, options: Omit<SupersededOptions, 'requireSoleWriter'>) {
+async function removeSupersededContent(
+  parts: PruningParts,
+  base: RecoveryPoint,
+  options: Omit<SupersededOptions, 'requireSoleWriter'>,
+) {
   const {
     source,
     writer,
@@ -362,7 +367,7 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
 }
 
 /** Returns the oldest snapshot that the retention needs, or undefined if nothing may be pruned now. */
-async function findFirstToKeep(parts: PruningParts): Promise<Point | undefined> {
+async function findFirstToKeep(parts: PruningParts): Promise<RecoveryPoint | undefined> {
   const { id, source, days, guard, pruner, state } = parts;
   if (source.store.damage() !== undefined) return undefined;
   // The snapshot may have taken days, and the clock guard would mistake an old reading for a clock jump.
@@ -386,7 +391,11 @@ async function findFirstToKeep(parts: PruningParts): Promise<Point | undefined> 
   return kept === undefined || kept.number <= (record?.value.firstPoint ?? 1) ? undefined : kept;
 }
 
-async function pruneBefore(parts: PruningParts, kept: Point, allowsIncomplete = false): Promise<void> {
+async function pruneBefore(
+  parts: PruningParts,
+  kept: RecoveryPoint,
+  allowsIncomplete = false,
+): Promise<void> {
   const { id, source, pruner, writer, state, damage } = parts;
   // The snapshot may be one that 0.5.0 took, and the captures of volumes are kept by a scan of their rows.
   await source.store.verify();

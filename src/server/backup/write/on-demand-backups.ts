@@ -36,7 +36,7 @@ import { initRepository } from '../repository/folder.ts';
 import { IDENTITY_FILE } from '../repository/identity.ts';
 import { staleClusterText } from '../repository/recovery-point.ts';
 import { capturedTimes } from '../volumes/captures.ts';
-import { PointWriter } from './recovery-point-writer.ts';
+import { RecoveryPointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
 
 /** Returns the temporary path of a backup. It is renamed only when it is complete. */
@@ -46,7 +46,7 @@ const partialPath = ({ path, id }: BackupRecord): string => `${path}.${id}.parti
 export type TargetBounds = Pick<Settings, 'onDemandBackups' | 'seal'>;
 
 /** Starts on-demand backups, tracks the running one, and records the outcome of each. */
-export class LoneSnapshots {
+export class OnDemandBackups {
   readonly #source: BackupSource;
   readonly #events: EventParts;
   readonly #log: Log;
@@ -155,7 +155,7 @@ export class LoneSnapshots {
     const losses = failed.map(
       (disk) => `the content of ${disk} could not be read: the server log has the reason`,
     );
-    const point = await new PointWriter({
+    const point = await new RecoveryPointWriter({
       source,
       id,
       head: undefined,

@@ -8,7 +8,7 @@ import { findAbsentIndexes } from '../copies/walk.ts';
 import { blameFile, changedPoints, FileDamage, ignoreDamage, missingFile } from '../errors.ts';
 import { type Archive, checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { findCopy, readCopy } from '../repository/copies.ts';
-import type { ContentSummary, Point } from '../repository/recovery-point.ts';
+import type { ContentSummary, RecoveryPoint } from '../repository/recovery-point.ts';
 import { fingerprintOf, type RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
@@ -27,14 +27,14 @@ import {
 } from '../repository/repository.ts';
 import { putMarker } from '../repository/reserve.ts';
 import { baseOfCopy } from '../volumes/capture.ts';
-import type { PointWriter } from './recovery-point-writer.ts';
+import type { RecoveryPointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
 import { unusedCopies } from './unused-copies.ts';
 import { isOfEarlierSeal, openAuthentic } from './verify-macs.ts';
 
 const UNUSED_AT_ONCE = 10_000;
 
-export interface KnownSnapshot extends Point, Omit<ContentSummary, 'lost'> {
+export interface KnownSnapshot extends RecoveryPoint, Omit<ContentSummary, 'lost'> {
   /**
    * The number of lost items. See `ContentSummary.lost`. A failed verification counts as one more loss.
    * Undefined while the content is being copied.
@@ -78,11 +78,11 @@ async function readSnapshots(
   const found: KnownSnapshot[] = [];
   for (const name of await listNumbered(repository, 'snapshots')) {
     if (pointNumberOf(name) >= before) break;
-    const snapshot = await read<Point>(name);
+    const snapshot = await read<RecoveryPoint>(name);
     if (
       !snapshot?.content ||
       snapshot.number < first ||
-      (await read<Point>(pointName(snapshot.number)))?.id !== snapshot.id
+      (await read<RecoveryPoint>(pointName(snapshot.number)))?.id !== snapshot.id
     )
       continue;
     const content = await read<ContentSummary>(snapshot.content);
@@ -96,7 +96,7 @@ async function readSnapshots(
 /** Rejects if another writer has added a point. */
 export async function requireSoleWriter(
   repository: Repository,
-  writer: Pick<PointWriter, 'lastNumber'>,
+  writer: Pick<RecoveryPointWriter, 'lastNumber'>,
 ): Promise<void> {
   // The head is read last, because this writer may add points meanwhile.
   const end = (await listNumbered(repository, 'end')).at(-1) ?? '';
@@ -136,7 +136,10 @@ export class Pruner {
    * Rejects with FileDamage if damage prevents it from verifying `kept`, or from listing the copies that the
    * remaining points need.
    */
-  async prune(kept: Point, writer: Pick<PointWriter, 'copied' | 'head' | 'lastNumber'>): Promise<void> {
+  async prune(
+    kept: RecoveryPoint,
+    writer: Pick<RecoveryPointWriter, 'copied' | 'head' | 'lastNumber'>,
+  ): Promise<void> {
     const { repository } = this;
     const content = assertDefined(kept.content ?? undefined, 'content index');
     const images = kept.clusters.map(({ copy }) => copy);
@@ -169,7 +172,7 @@ export class Pruner {
    * the points that have a second copy of them. Objects are only checked to exist, because reading them all
    * would take too long.
    */
-  async #checkCopies({ segments }: Point, index: string): Promise<void> {
+  async #checkCopies({ segments }: RecoveryPoint, index: string): Promise<void> {
     const { repository } = this;
     for (const name of segments.map(copyName)) {
       await (this.#intact.has(name) ? findCopy : readCopy)(repository, name).catch(blameFile(name));
@@ -184,7 +187,7 @@ export class Pruner {
   async #removeUnused(
     recent: ReadonlySet<number>,
     keptIndex: string,
-    writer: Pick<PointWriter, 'head' | 'lastNumber'>,
+    writer: Pick<RecoveryPointWriter, 'head' | 'lastNumber'>,
   ): Promise<void> {
     const { repository } = this;
     const head = writer.head?.summary;
@@ -214,7 +217,7 @@ async function* namedCopies(repository: Repository, keptIndex: string): AsyncGen
   if (snapshots.length === 0 || !indexes.includes(keptIndex)) throw missingFile(keptIndex);
   for (const name of snapshots) {
     // A snapshot whose summary is damaged cannot be restored, and so needs no log file.
-    const snapshot = await openArchive<Point>(repository, name).catch(ignoreDamage);
+    const snapshot = await openArchive<RecoveryPoint>(repository, name).catch(ignoreDamage);
     if (snapshot === undefined && (await repository.size(name)) === undefined) throw missingFile(name);
     yield* snapshot?.summary.segments.map(copyName) ?? [];
   }

@@ -12,12 +12,12 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { ignoreCorruption, type StoreCut, StoreError } from '../../platform/database/contract.ts';
+import { ignoreCorruption, type ReadSnapshot, StoreError } from '../../platform/database/contract.ts';
 import { getRotationRecord } from '../../rotation/rotation-record.ts';
 import { BackupError, blameFile, FileDamage, ignoreDamage, ReplacedError } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
-import { ArchiveWriter, openArchive, openPoint } from '../repository/archive.ts';
-import type { ContentSummary, CopiedRow, Point } from '../repository/recovery-point.ts';
+import { ArchiveWriter, openArchive, openRecoveryPoint } from '../repository/archive.ts';
+import type { ContentSummary, CopiedRow, RecoveryPoint } from '../repository/recovery-point.ts';
 import { outlineOf, withPending } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import {
@@ -34,7 +34,7 @@ import type { KnownDamage } from './damage.ts';
 import { addsNothing, describeInstant } from './describe-point.ts';
 import { writeBlocks, writeLogFiles } from './log-copy.ts';
 import { takeRemoteImages } from './remote-images.ts';
-import { ShortfallCounter } from './skipped-content.ts';
+import { SkippedContentCounter } from './skipped-content.ts';
 import { writeSnapshotRows } from './snapshot-rows.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { writeRows } from './source.ts';
@@ -44,20 +44,20 @@ import { isOfEarlierSeal, openAuthentic, readContentRows } from './verify-macs.t
 const CONTENT_WAIT_MS = 1000;
 /** Beyond this many rows with files, the rows are read back from the repository, to save memory. */
 const MAX_KEPT_ROWS = 50_000;
-const MAX_CUTS = 5;
+const MAX_READ_SNAPSHOTS = 5;
 
-export interface PointWriterParts {
+export interface RecoveryPointWriterParts {
   readonly source: BackupSource;
   readonly repository: RepositoryAccess;
   readonly id: string;
-  readonly head: Archive<Point> | undefined;
+  readonly head: Archive<RecoveryPoint> | undefined;
   /** See `NewestPoint.damaged`. */
   readonly damaged?: readonly string[];
   readonly damage?: KnownDamage;
   readonly isLone: boolean;
   readonly reserve?: Reserve;
   /** Records what the repository is about to hold. */
-  readonly announce: (point: Point) => Promise<void>;
+  readonly announce: (point: RecoveryPoint) => Promise<void>;
   /** Called when work in the background fails. */
   readonly failed: (error: unknown) => void;
   /** Called when the server no longer had some rows or content of a point, or found them damaged. */
@@ -65,30 +65,30 @@ export interface PointWriterParts {
 }
 
 /** Writes the points and snapshots of one session, and tracks the copying of their content. */
-export class PointWriter {
-  head: Archive<Point> | undefined;
-  readonly shortfall: ShortfallCounter;
-  readonly #parts: PointWriterParts;
+export class RecoveryPointWriter {
+  head: Archive<RecoveryPoint> | undefined;
+  readonly shortfall: SkippedContentCounter;
+  readonly #parts: RecoveryPointWriterParts;
   /** See `Point.pending`. */
   readonly #pending: Set<string>;
   /** Work that may still read files of the data folder. */
   readonly #work = new Set<Promise<unknown>>();
-  readonly #cuts = new Set<StoreCut>();
+  readonly #cuts = new Set<ReadSnapshot>();
   #isChainBroken: boolean;
 
-  constructor(parts: PointWriterParts) {
+  constructor(parts: RecoveryPointWriterParts) {
     this.#parts = parts;
     this.head = parts.head;
     this.#isChainBroken = this.head !== undefined && this.head.name !== pointName(this.lastNumber);
     this.#pending = new Set(this.#headOfThisSeal()?.pending);
-    this.shortfall = new ShortfallCounter(this.#headOfThisSeal());
+    this.shortfall = new SkippedContentCounter(this.#headOfThisSeal());
   }
 
   /**
    * Returns the last point, if the current seal wrote it. A point of an earlier seal cannot be authenticated,
    * so nothing is built on its content.
    */
-  #headOfThisSeal(): Point | undefined {
+  #headOfThisSeal(): RecoveryPoint | undefined {
     const point = this.head?.summary;
     return point && !isOfEarlierSeal(point, this.#parts.source) ? point : undefined;
   }
@@ -120,7 +120,7 @@ export class PointWriter {
    * Copies the content of snapshots that a former leader published late, after this writer had checked for
    * them.
    */
-  adopt(snapshots: readonly Point[]): void {
+  adopt(snapshots: readonly RecoveryPoint[]): void {
     this.#finish(snapshots.map(snapshotName).filter((name) => !this.#pending.has(name)));
   }
 
@@ -130,7 +130,7 @@ export class PointWriter {
       for (const name of names) {
         // A snapshot may never have been published, and a point may have been pruned.
         if ((await repository.size(name)) !== undefined)
-          await openAuthentic<Point>(repository, name, source)
+          await openAuthentic<RecoveryPoint>(repository, name, source)
             .catch(blameFile(name))
             .then((archive) => this.#copyContentOf(archive), this.#noteDamage);
         this.#pending.delete(name);
@@ -159,14 +159,14 @@ export class PointWriter {
    * Closes all read snapshots of the database, which would delay erasures. Work that still needs them fails.
    */
   releaseDatabase(): void {
-    for (const cut of this.#cuts) void this.#release(cut);
+    for (const readSnapshot of this.#cuts) void this.#release(readSnapshot);
   }
 
   /**
    * Writes a point. Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. See
    * `Point.isFinal`.
    */
-  async write(withSnapshot: boolean, isFinal = false): Promise<Point> {
+  async write(withSnapshot: boolean, isFinal = false): Promise<RecoveryPoint> {
     // Register the work before taking the read snapshot. Otherwise content that the snapshot refers to could
     // be removed before it is copied.
     const background: Promise<unknown>[] = [];
@@ -183,15 +183,15 @@ export class PointWriter {
   async #write(withSnapshot: boolean, isFinal: boolean, inBackground: <T>(work: Promise<T>) => Promise<T>) {
     const { source, repository, isLone } = this.#parts;
     const before = this.#headOfThisSeal();
-    const { point: described, ...instant } = await this.#cut(withSnapshot);
-    const point: Point = isFinal ? { ...described, isFinal } : described;
+    const { point: described, ...instant } = await this.#readSnapshot(withSnapshot);
+    const point: RecoveryPoint = isFinal ? { ...described, isFinal } : described;
     if (
       before &&
       !withSnapshot &&
       instant.unnumbered.length === 0 &&
       (await this.#isRedundant(point, before))
     ) {
-      await this.#release(instant.cut);
+      await this.#release(instant.readSnapshot);
       return before;
     }
     await this.#parts.announce(point);
@@ -210,7 +210,7 @@ export class PointWriter {
       (row) => rows.length < MAX_KEPT_ROWS && rows.push(row),
     );
     if (withSnapshot) this.#pending.add(snapshotName(point));
-    else await this.#release(instant.cut);
+    else await this.#release(instant.readSnapshot);
     await writeBlocks(archive, instant, before.journal.size);
     const name = pointName(point.number);
     const content = rows.length === 0 ? null : numberedName('content', point.number, point.id);
@@ -234,20 +234,20 @@ export class PointWriter {
    * key that the rows name. If a key store's password changes in between, the rows could lack the password
    * that the images expect, so both steps are repeated.
    */
-  async #cut(renew: boolean): Promise<Instant & { readonly point: Point }> {
+  async #readSnapshot(renew: boolean): Promise<Instant & { readonly point: RecoveryPoint }> {
     const { source, repository, id, isLone, damage } = this.#parts;
     const number = this.lastNumber + 1;
-    const intact = (point: Point | undefined) =>
+    const intact = (point: RecoveryPoint | undefined) =>
       point?.clusters.filter(({ copy }) => !damage?.has(copy)) ?? [];
-    let known: Point['clusters'] = intact(this.#headOfThisSeal());
+    let known: RecoveryPoint['clusters'] = intact(this.#headOfThisSeal());
     const record =
       source.domain.inForce.sealGeneration > 1 ? await getRotationRecord(source.rows) : undefined;
     for (let cuts = 1; ; cuts++) {
       const passwords = source.passwordChanges();
       const time = source.clock.now();
       const keys = source.domain.inForce.keys;
-      const instant = await source.cut();
-      this.#cuts.add(instant.cut);
+      const instant = await source.readSnapshot();
+      this.#cuts.add(instant.readSnapshot);
       const { images, stale } = await source.clusters.take(known, renew, async (image, path) => {
         const copy = numberedName('clusters', number, image.backupId);
         if (!(await repository.copy(copy, { path })))
@@ -257,7 +257,7 @@ export class PointWriter {
       if (
         passwords === source.passwordChanges() ||
         images.every((image) => known.includes(image)) ||
-        cuts === MAX_CUTS
+        cuts === MAX_READ_SNAPSHOTS
       ) {
         const remote = isLone
           ? []
@@ -280,11 +280,11 @@ export class PointWriter {
         };
       }
       known = images;
-      await this.#release(instant.cut);
+      await this.#release(instant.readSnapshot);
     }
   }
 
-  async #isRedundant(point: Point, before: Point): Promise<boolean> {
+  async #isRedundant(point: RecoveryPoint, before: RecoveryPoint): Promise<boolean> {
     return (
       !this.#isChainBroken &&
       before.pending.length === this.#pending.size &&
@@ -297,11 +297,11 @@ export class PointWriter {
    * Rejects with code `behind` if another server has written this point. A plain failure would count as an
    * outage, and this server would keep acknowledging changes.
    */
-  async #checkNotReplaced({ number, timeline }: Pick<Point, 'number' | 'timeline'>): Promise<void> {
+  async #checkNotReplaced({ number, timeline }: Pick<RecoveryPoint, 'number' | 'timeline'>): Promise<void> {
     const { repository, source } = this.#parts;
     const name = pointName(number);
     if ((await repository.size(name)) === undefined) return;
-    const { summary } = await openAuthentic<Point>(repository, name, source);
+    const { summary } = await openAuthentic<RecoveryPoint>(repository, name, source);
     if (summary.timeline === timeline) return;
     // An attacker without the seal can copy a point from a former repository, so that must not persist
     // recovery mode.
@@ -310,12 +310,15 @@ export class PointWriter {
     throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
   }
 
-  async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {
+  async #publish(archive: ArchiveWriter, point: RecoveryPoint): Promise<Archive<RecoveryPoint>> {
     const { repository, source } = this.#parts;
     // Check that the previous point is still there. The disk may have been swapped, or another server may
     // have continued and pruned the repository.
     const { head } = this;
-    if (head && (await openPoint(repository, head.name).catch(blameFile(head.name))).hash !== head.hash)
+    if (
+      head &&
+      (await openRecoveryPoint(repository, head.name).catch(blameFile(head.name))).hash !== head.hash
+    )
       throw new FileDamage(head.name);
     await this.#checkNotReplaced(point);
     const summary = withPending(point, this.#pending, this.shortfall.current);
@@ -332,13 +335,13 @@ export class PointWriter {
    * restores keep using the last good snapshot. Only a snapshot that begins a chain is published anyway,
    * since later changes depend on it.
    */
-  async #writeSnapshot(point: Point, instant: Instant): Promise<Archive<Point>> {
+  async #writeSnapshot(point: RecoveryPoint, instant: Instant): Promise<Archive<RecoveryPoint>> {
     const { repository, source } = this.#parts;
     const archive = new ArchiveWriter(repository, snapshotName(point));
     this.#pending.add(snapshotName(point));
     this.shortfall.beginSnapshot(point);
     const isVerified = await writeSnapshotRows(archive, source, instant).catch(ignoreCorruption);
-    await this.#release(instant.cut);
+    await this.#release(instant.readSnapshot);
     const corruption = source.store.damage();
     if (isVerified === undefined || (corruption !== undefined && point.hasChanges)) {
       await repository.removeUnique(archive.uploadId);
@@ -351,7 +354,7 @@ export class PointWriter {
     return archive.publish({ ...point, segments, content, isVerified }, source.authenticator);
   }
 
-  async #copyContentOf(archive: Archive<Point>): Promise<void> {
+  async #copyContentOf(archive: Archive<RecoveryPoint>): Promise<void> {
     const { repository, source } = this.#parts;
     await this.#copyContent(archive.name, archive.summary, () =>
       readContentRows(repository, archive, source),
@@ -372,7 +375,7 @@ export class PointWriter {
 
   async #copyContent(
     of: string,
-    point: Point,
+    point: RecoveryPoint,
     rows: () => Iterable<CopiedRow> | AsyncIterable<CopiedRow>,
   ): Promise<void> {
     const { repository, source, isLone, reserve } = this.#parts;
@@ -388,9 +391,9 @@ export class PointWriter {
     if (index?.lost) this.#parts.lost?.();
   }
 
-  async #release(cut: StoreCut): Promise<void> {
+  async #release(readSnapshot: ReadSnapshot): Promise<void> {
     // This fails only if the store is closed, which ends the read snapshot too.
-    if (this.#cuts.delete(cut)) await cut.close().catch(() => undefined);
+    if (this.#cuts.delete(readSnapshot)) await readSnapshot.close().catch(() => undefined);
   }
 
   /** Registers background work. Failed work stays registered, so that `copied` keeps rejecting. */

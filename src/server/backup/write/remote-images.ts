@@ -1,4 +1,4 @@
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { numberedName } from '../repository/repository.ts';
 import type { BackupSource } from './source.ts';
@@ -12,9 +12,9 @@ const IMAGE_COPY = /^clusters\/\d{12}-backup-\w+$/;
 export function takeRemoteImages(
   source: BackupSource,
   repository: RepositoryAccess,
-  clusters: Point['clusters'],
+  clusters: RecoveryPoint['clusters'],
   number: number,
-): Promise<Point['clusters']> {
+): Promise<RecoveryPoint['clusters']> {
   // Keep these images across a rotation of the seal, because the image of a lost machine cannot be made
   // again. The last point cannot be authenticated then, but the tenant's secrets authenticate each image.
   const known = clusters.filter(({ remote, copy }) => remote && IMAGE_COPY.test(copy));

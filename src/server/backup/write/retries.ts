@@ -7,15 +7,15 @@ import type { Repository } from '../repository/repository.ts';
 
 const RETRY_MS = 5000;
 
-export type Patiently = <T>(work: () => Promise<T>) => Promise<T>;
+export type WithRetries = <T>(work: () => Promise<T>) => Promise<T>;
 
 /**
  * Returns a function that retries work until the bucket or the volume host is back. Failing instead would
  * count as an outage of the repository, and new KMS keys would be refused. An on-demand backup does not
  * retry.
  */
-export const patienceOf =
-  (repository: Repository, isLone: boolean): Patiently =>
+export const createRetrier =
+  (repository: Repository, isLone: boolean): WithRetries =>
   (work) =>
     retry(work, {
       isTransient: (error) => !isLone && (error instanceof BucketError || error instanceof VolumeError),

@@ -3,7 +3,7 @@
  *
  * A server whose disk was rolled back, or that another has replaced, lacks changes that the repository has.
  * If it continued to write, it would bury those changes, and revoked permissions would work again. So a
- * session opens only if the server has everything in the repository's newest point (`readOwnHead`).
+ * session opens only if the server has everything in the repository's newest point (`requireCurrentHead`).
  *
  * If that point is damaged, the one before it is compared. An attacker gains nothing from this, because one
  * who can damage the point can also remove it.
@@ -25,8 +25,8 @@ import { getBackup } from '../record.ts';
 import type { RepositoryPlace } from '../repository/access.ts';
 import { type Archive, isOutline, readRecords } from '../repository/archive.ts';
 import { readIdentity } from '../repository/identity.ts';
-import { findNewestPoint } from '../repository/newest.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import { findNewestRecoveryPoint } from '../repository/newest.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { pointNumberOf } from '../repository/repository.ts';
 import { unnumberedIn } from '../repository/unnumbered.ts';
@@ -65,16 +65,16 @@ async function relationTo(id: string, number: number, source: BackupSource): Pro
  * Returns the error for a point that the server cannot account for. For a former repository the error does
  * not cause recovery mode, because that repository's later history proves nothing about this server.
  */
-const doubtAbout = (relation: Relation, message: string): BackupError =>
+const unprovenPointError = (relation: Relation, message: string): BackupError =>
   relation === 'former' ? new BackupError('behind', message) : new OutdatedError(message, false);
 
-const otherHistory = (finding: string, relation: Relation): BackupError =>
-  doubtAbout(
+const otherHistoryError = (finding: string, relation: Relation): BackupError =>
+  unprovenPointError(
     relation,
     `${finding} That recovery point belongs to another history: check that --backup names this server's current repository`,
   );
 const unprovenSuccessor = (name: string, relation: Relation): BackupError =>
-  doubtAbout(
+  unprovenPointError(
     relation,
     `${name} cannot be authenticated. Check that --backup names this server's current repository. If it does, ` +
       'either another server has replaced this one, or the recovery point was forged and this server needs a new repository',
@@ -85,7 +85,7 @@ const unprovenSuccessor = (name: string, relation: Relation): BackupError =>
  * The id comes from the point if that is authentic, because nothing protects the identity file.
  */
 export async function readHead(repository: Repository, source: BackupSource) {
-  const { head, damaged, isNew } = await findNewestPoint(repository);
+  const { head, damaged, isNew } = await findNewestRecoveryPoint(repository);
   const storedId = async () => (await readIdentity(repository)).id;
   if (isNew) return { id: await storedId(), head, damaged };
   if (head === undefined)
@@ -103,7 +103,10 @@ export async function readHead(repository: Repository, source: BackupSource) {
     if (error instanceof BackupError && error.code === 'damaged' && (await awaitsNewSeal(id, source)))
       throw unprovenSuccessor(name, relation);
     if (error instanceof ReplacedError && relation !== 'current')
-      throw otherHistory(`${name} was written after a rotation of the seal by another server.`, relation);
+      throw otherHistoryError(
+        `${name} was written after a rotation of the seal by another server.`,
+        relation,
+      );
     throw error;
   });
   return { id: head.summary.repository, head, damaged };
@@ -128,9 +131,9 @@ async function awaitsNewSeal(id: string, { rows, domain }: BackupSource): Promis
 }
 
 /** Whether this server once had the state of the point, or has recorded a gap for it. */
-async function isOwnPast(
+async function isInOwnHistory(
   repository: Repository,
-  head: Archive<Point>,
+  head: Archive<RecoveryPoint>,
   { source, continues }: SessionParts,
 ): Promise<boolean> {
   if (head.summary.timeline !== source.timeline()) return head.hash === continues();
@@ -143,7 +146,7 @@ async function isOwnPast(
 /** Whether a store at this position, with this journal, has everything that a point of its timeline has. */
 export async function hasPoint(
   repository: Repository,
-  point: Archive<Point>,
+  point: Archive<RecoveryPoint>,
   position: string,
   log: Pick<LogSnapshot, 'first' | 'read'> & Partial<Pick<LogSnapshot, 'unnumbered'>>,
 ): Promise<boolean> {
@@ -162,7 +165,10 @@ export async function hasPoint(
   return false;
 }
 
-async function unnumberedOf(repository: Repository, point: Archive<Point>): Promise<readonly string[]> {
+async function unnumberedOf(
+  repository: Repository,
+  point: Archive<RecoveryPoint>,
+): Promise<readonly string[]> {
   const ids: string[] = [];
   if (!isOutline(point))
     for await (const [head, body] of readRecords(repository, point))
@@ -171,14 +177,14 @@ async function unnumberedOf(repository: Repository, point: Archive<Point>): Prom
 }
 
 /** Returns the first sentence of every message about a point that the server lacks. */
-export const behindText = (path: string, { time }: Point): string =>
+export const behindText = (path: string, { time }: RecoveryPoint): string =>
   `This server is behind its backup repository ${path}, whose recovery point of ${isoTime(time)} it does not have.`;
 
 /**
  * Reads the newest point. Rejects with BackupError `behind` if the point is ahead of this server's data, or
  * if the data folder is a copy.
  */
-export async function readOwnHead(repository: Repository, parts: SessionParts) {
+export async function requireCurrentHead(repository: Repository, parts: SessionParts) {
   const { source, path } = parts;
   const { id, head, damaged } = await readHead(repository, source);
   if (head?.summary.isLone)
@@ -188,7 +194,7 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
     );
   if (head === undefined) return { id, head, damaged };
   const isAuthentic = !isOfEarlierSeal(head.summary, source);
-  if (await isOwnPast(repository, head, parts)) {
+  if (await isInOwnHistory(repository, head, parts)) {
     if (isAuthentic) await refuseCopiedFolder(head.summary, source);
     // A damaged point is accepted as this server's own only in a repository that it has been writing.
     if (damaged[0] !== undefined && (await relationTo(id, pointNumberOf(damaged[0]), source)) !== 'current')
@@ -213,7 +219,7 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
       { hash: head.hash, number },
       relation === 'current',
     );
-  if (relation !== 'current') throw otherHistory(behind, relation);
+  if (relation !== 'current') throw otherHistoryError(behind, relation);
   throw new ReplacedError(
     `${behind} Another server has replaced it. If you restored into a new folder, change the setting \`data\` to that folder. Otherwise restore the repository; to keep this state instead, run lockholm recover --keep, and give it a new repository`,
   );

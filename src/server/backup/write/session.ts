@@ -8,7 +8,7 @@
  */
 
 import { leaveOtherRepositories, listBackups, updateBackup, withPoint } from '../record.ts';
-import type { Point } from '../repository/recovery-point.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { Reserve } from '../repository/reserve.ts';
 import { VolumeChanges } from '../volumes/changes.ts';
@@ -25,14 +25,14 @@ import {
 } from './maintenance.ts';
 import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
 import { awaitsRetry, findLastGoodTime, whyPruningStopped } from './prune-errors.ts';
-import { PointWriter } from './recovery-point-writer.ts';
-import { readOwnHead, type SessionParts } from './rollback-check.ts';
+import { RecoveryPointWriter } from './recovery-point-writer.ts';
+import { requireCurrentHead, type SessionParts } from './rollback-check.ts';
 import type { BackupSource } from './source.ts';
 
 export interface BackupSession {
   /** The repository's id. */
   readonly id: string;
-  readonly writer: PointWriter;
+  readonly writer: RecoveryPointWriter;
   readonly volumes: VolumeChanges;
   readonly gauge: Pick<SpaceGauge, 'update'>;
   snapshots(): readonly KnownSnapshot[];
@@ -50,7 +50,7 @@ export interface BackupSession {
   canCatchUp(): Promise<boolean>;
 }
 
-/** Opens a session. Rejects like `readOwnHead`. */
+/** Opens a session. Rejects like `requireCurrentHead`. */
 export async function openSession(
   parts: SessionParts,
   access: RepositoryAccess,
@@ -61,7 +61,7 @@ export async function openSession(
   const isInBucket = parts.bucket !== undefined;
   const pruner = prunerOf(damage.guard(access), source);
   const { repository } = pruner;
-  const { id, head, damaged } = await readOwnHead(repository, parts);
+  const { id, head, damaged } = await requireCurrentHead(repository, parts);
   for (const name of damaged) damage.add(name);
   // A point that has been lost is written again, with another hash.
   if ((damage.checked?.number ?? 0) > (head?.summary.number ?? 0)) damage.checked = undefined;
@@ -72,7 +72,7 @@ export async function openSession(
     isSuccessor: head !== undefined && head.summary.timeline !== source.timeline(),
   };
   const reserve = new Reserve(repository);
-  const writer: PointWriter = new PointWriter({
+  const writer: RecoveryPointWriter = new RecoveryPointWriter({
     source,
     repository,
     id,
@@ -162,12 +162,12 @@ export async function freeFullRepository(
 ): Promise<void> {
   const { source } = parts;
   const pruner = prunerOf(access, source);
-  const { id, head, damaged } = await readOwnHead(access, parts);
+  const { id, head, damaged } = await requireCurrentHead(access, parts);
   await access.removeUploads();
   const state = { snapshots: await listSnapshots(access, source), hasLostContent: false, isSuccessor: false };
   // This writer only checks that no other server has continued the repository.
   const unused = async () => undefined;
-  const writer = new PointWriter({
+  const writer = new RecoveryPointWriter({
     source,
     repository: access,
     id,
@@ -191,10 +191,10 @@ function pointRecorder(
   id: string,
   state: SessionState,
   sealGeneration: () => number,
-): (point: Point) => Promise<void> {
+): (point: RecoveryPoint) => Promise<void> {
   const provider = bucket && { provider: new URL(bucket.settings.endpoint).host };
   let hasLeftOthers = false;
-  const addToRecord = async (point: Point): Promise<void> => {
+  const addToRecord = async (point: RecoveryPoint): Promise<void> => {
     const keepsVersions = bucket !== undefined && (await repository.keepsVersions());
     await updateBackup(source.rows, id, (known) => {
       const seal = sealGeneration();
@@ -239,7 +239,7 @@ function trackVolumes(
   source: BackupSource,
   repository: Pruner['repository'],
   reserve: Reserve,
-  writer: PointWriter,
+  writer: RecoveryPointWriter,
   state: SessionState,
 ): VolumeChanges {
   return new VolumeChanges({

@@ -4,7 +4,7 @@
  * snapshot copies all content that is still needed.
  */
 
-import type { BytesByAccount, Point, Shortfall } from '../repository/recovery-point.ts';
+import type { BytesByAccount, RecoveryPoint, SkippedContent } from '../repository/recovery-point.ts';
 
 /** A point names this many accounts, so that it stays small. */
 const MAX_ACCOUNTS = 10;
@@ -12,10 +12,10 @@ const OTHERS = 'others';
 
 /** Returns a shortfall with the content that was skipped at `time` added. */
 export function withSkipped(
-  shortfall: Shortfall | undefined,
+  shortfall: SkippedContent | undefined,
   time: number,
   skipped?: BytesByAccount,
-): Shortfall | undefined {
+): SkippedContent | undefined {
   if (skipped === undefined) return shortfall;
   const { [OTHERS]: others = 0, ...sums } = { ...shortfall?.bytes };
   for (const [account, bytes] of Object.entries(skipped)) sums[account] = (sums[account] ?? 0) + bytes;
@@ -28,23 +28,23 @@ export function withSkipped(
 }
 
 /** Keeps the current shortfall up to date as points and snapshots finish. */
-export class ShortfallCounter {
-  current: Shortfall | undefined;
+export class SkippedContentCounter {
+  current: SkippedContent | undefined;
   /** The number of the last snapshot that was begun, and what was skipped after it. */
-  #snapshot: { readonly number: number; later?: Shortfall | undefined } | undefined;
+  #snapshot: { readonly number: number; later?: SkippedContent | undefined } | undefined;
 
-  constructor(head: Point | undefined) {
+  constructor(head: RecoveryPoint | undefined) {
     this.current = head?.shortfall;
   }
 
-  beginSnapshot({ number }: Point): void {
+  beginSnapshot({ number }: RecoveryPoint): void {
     this.#snapshot = { number };
   }
 
   /**
    * Adds what was skipped for a finished point or snapshot. A snapshot's count replaces all earlier counts.
    */
-  count({ number, time }: Point, isSnapshot: boolean, skipped: BytesByAccount | undefined): void {
+  count({ number, time }: RecoveryPoint, isSnapshot: boolean, skipped: BytesByAccount | undefined): void {
     const snapshot = this.#snapshot;
     if (isSnapshot && snapshot?.number === number) {
       this.current = withSkipped(snapshot.later, this.current?.since ?? time, skipped);

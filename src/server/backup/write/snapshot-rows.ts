@@ -26,20 +26,20 @@ import { type BackupSource, findTable, type Instant, writeRows } from './source.
 export async function writeSnapshotRows(
   archive: ArchiveWriter,
   source: BackupSource,
-  { cut, unnumbered }: Instant,
+  { readSnapshot, unnumbered }: Instant,
 ): Promise<boolean> {
   const found = new Map<string, number>();
   let hasLedger = false;
   async function next(): Promise<readonly Row[]> {
-    const page = await cut.next();
+    const page = await readSnapshot.next();
     for (const { table } of page) found.set(table, (found.get(table) ?? 0) + 1);
     hasLedger ||= page.some(provesCompleteLedger);
     return page;
   }
-  await writeRows(archive, source, { cut: { next }, unnumbered }, undefined);
+  await writeRows(archive, source, { readSnapshot: { next }, unnumbered }, undefined);
   await source.store.verify().catch(ignoreCorruption);
   if (source.store.damage() !== undefined) return false;
-  const ledger = await cut.ledger();
+  const ledger = await readSnapshot.ledger();
   if (!hasCountedRows(found, hasLedger ? ledger : ledger.filter(isInBucket), source)) return false;
   await source.compareRows();
   return !source.hasRefusedRows();

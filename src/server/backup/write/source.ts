@@ -6,7 +6,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Tiles } from '../../log-tree/tree/tiles.ts';
 import type { EncodedEvent, ServerJournal } from '../../platform/audit/contract.ts';
-import type { Row, Store, StoreCut } from '../../platform/database/contract.ts';
+import type { ReadSnapshot, Row, Store } from '../../platform/database/contract.ts';
 import { macText } from '../../platform/database/row-content.ts';
 import type { RowAuthenticator, Rows, Stored } from '../../platform/database/rows-contract.ts';
 import type { FileRef, Table, Tables } from '../../platform/database/table.ts';
@@ -16,7 +16,7 @@ import type { ContentBucket } from '../../services/s3/index.ts';
 import type { Finding } from '../copies/contract.ts';
 import type { BackupDeployment } from '../deployment.ts';
 import type { ArchiveWriter } from '../repository/archive.ts';
-import type { CopiedRow, Point } from '../repository/recovery-point.ts';
+import type { CopiedRow, RecoveryPoint } from '../repository/recovery-point.ts';
 import { writeUnnumbered } from '../repository/unnumbered.ts';
 import type { Captures } from '../volumes/captures.ts';
 import { markDamaged } from './check-rows.ts';
@@ -31,7 +31,7 @@ export interface BackupSource extends Tables {
   readonly store: Store;
   readonly rows: Rows;
   readonly journal: ServerJournal;
-  readonly cut: () => Promise<Instant>;
+  readonly readSnapshot: () => Promise<Instant>;
   readonly authenticator: RowAuthenticator;
   readonly domain: Pick<Domain, 'inForce'>;
   readonly clusters: Pick<ClusterImages, 'take' | 'takeRemote'>;
@@ -76,9 +76,9 @@ export interface SealedSource {
  * after the read snapshot (`cut`) is closed.
  */
 export interface Instant {
-  readonly cut: StoreCut;
+  readonly readSnapshot: ReadSnapshot;
   readonly unnumbered: readonly EncodedEvent[];
-  readonly extent: Point['journal'];
+  readonly extent: RecoveryPoint['journal'];
   /** The first index of each segment of the journal. */
   readonly segments: ReadonlySet<number>;
   /** Yields the encoded frames of a range of entries. `end` is exclusive. */
@@ -92,11 +92,14 @@ export interface Instant {
 export async function writeRows(
   archive: ArchiveWriter,
   source: BackupSource,
-  { cut, unnumbered }: Pick<Instant, 'unnumbered'> & { readonly cut: Pick<StoreCut, 'next'> },
+  {
+    readSnapshot,
+    unnumbered,
+  }: Pick<Instant, 'unnumbered'> & { readonly readSnapshot: Pick<ReadSnapshot, 'next'> },
   since: string | undefined,
   forIndex?: (row: CopiedRow) => void,
 ): Promise<void> {
-  for (let page = await cut.next(since); page.length > 0; page = await cut.next(since)) {
+  for (let page = await readSnapshot.next(since); page.length > 0; page = await readSnapshot.next(since)) {
     const copied = page.filter((row) => isCopied(row, findTable(source, row.table)));
     for (const row of await markDamaged(copied, source)) {
       const { table, id, version, isDamaged } = row;
@@ -110,7 +113,7 @@ export async function writeRows(
 }
 
 /**
- * Whether a row belongs in the backup. A changed row that cannot be read (`StoreCut.next`) is stored as
+ * Whether a row belongs in the backup. A changed row that cannot be read (`ReadSnapshot.next`) is stored as
  * damaged if it names content, so that a restore reports the loss. Any other keeps its last state in the
  * backup, because a start may need it. If authorization depends on that row, the restored journal shows that
  * the state is old.

@@ -14,7 +14,7 @@ import {
   type ContentSummary,
   isComplete,
   offsetOf,
-  type Point,
+  type RecoveryPoint,
   rowOfRecord,
 } from '../repository/recovery-point.ts';
 import { fingerprintOf, type RepositoryAccess } from '../repository/removals.ts';
@@ -40,7 +40,7 @@ const placeOf = (path: string, offset: number): string => fingerprintOf(`${path}
 async function followPoints(
   repository: RepositoryAccess,
   source: BackupSource,
-  snapshot: Point,
+  snapshot: RecoveryPoint,
   onlyComplete: boolean,
   needed: SpillFile,
 ) {
@@ -48,7 +48,7 @@ async function followPoints(
     openAuthentic<Summary>(repository, name, source).catch(ignoreDamage);
   // Each state of a row is numbered, so that none is dropped as a duplicate.
   await using states = new SpilledPairs(source.data);
-  let archive = await openAuthentic<Point>(repository, snapshotName(snapshot), source);
+  let archive = await openAuthentic<RecoveryPoint>(repository, snapshotName(snapshot), source);
   // The clock may have been set back, so the last point need not have the latest time.
   let { time } = snapshot;
   for (;;) {
@@ -61,7 +61,7 @@ async function followPoints(
       const places = refs.map((ref) => placeOf(ref.path, offsetOf(ref)));
       await states.add(hash('sha256', `${head[1]} ${head[2]}`, 'base64'), [states.size, ...places].join(' '));
     }
-    const next = await open<Point>(pointName(archive.summary.number + 1));
+    const next = await open<RecoveryPoint>(pointName(archive.summary.number + 1));
     if (!next?.summary.hasChanges) break;
     const { content } = next.summary;
     if (onlyComplete && content !== null && !isComplete((await open<ContentSummary>(content))?.summary))
@@ -93,7 +93,7 @@ export interface SupersededOptions {
 export async function removeSuperseded(
   repository: RepositoryAccess,
   source: BackupSource,
-  snapshot: Point,
+  snapshot: RecoveryPoint,
   { onlyComplete, until, minBytes = 0, requireSoleWriter }: SupersededOptions,
 ): Promise<boolean> {
   await using needed = new SpillFile(source.data);

@@ -6,11 +6,11 @@ import {
   type Archive,
   isOutline,
   openArchive,
-  openPoint,
+  openRecoveryPoint,
   proofRow,
   readRecords,
 } from '../repository/archive.ts';
-import { type CopiedRow, type Point, rowOfRecord } from '../repository/recovery-point.ts';
+import { type CopiedRow, type RecoveryPoint, rowOfRecord } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { hasValidMacs } from './check-rows.ts';
 import { type BackupSource, findTable, type SealedSource } from './source.ts';
@@ -25,19 +25,19 @@ export async function openAuthentic<Summary>(
   source: SealedSource,
 ): Promise<Archive<Summary>> {
   const open: (repository: Repository, name: string) => Promise<Archive> = name.startsWith('points/')
-    ? openPoint
+    ? openRecoveryPoint
     : openArchive;
   return requireAuthentic(
-    (await open(repository, name)) as Archive<Summary & Pick<Point, 'rotations'>>,
+    (await open(repository, name)) as Archive<Summary & Pick<RecoveryPoint, 'rotations'>>,
     source,
   );
 }
 
-export const isOfEarlierSeal = ({ seal = 1 }: Point, { domain }: SealedSource): boolean =>
+export const isOfEarlierSeal = ({ seal = 1 }: RecoveryPoint, { domain }: SealedSource): boolean =>
   seal < domain.inForce.sealGeneration;
 
 /** Rejects like `openAuthentic`, but reads nothing, so an outage of the repository is never the cause. */
-export async function requireAuthentic<Summary extends Pick<Point, 'rotations'>>(
+export async function requireAuthentic<Summary extends Pick<RecoveryPoint, 'rotations'>>(
   archive: Archive<Summary>,
   { authenticator, domain }: SealedSource,
 ): Promise<Archive<Summary>> {
@@ -59,7 +59,7 @@ export async function requireAuthentic<Summary extends Pick<Point, 'rotations'>>
  */
 export async function* readContentRows(
   repository: Repository,
-  archive: Archive<Point>,
+  archive: Archive<RecoveryPoint>,
   source: BackupSource,
 ): AsyncGenerator<CopiedRow> {
   async function* authentic(page: readonly Row[]): AsyncGenerator<Row> {

@@ -3,8 +3,8 @@
  * the data and leaves the data usable. An actor is the person, company or group that the question is about.
  * To "raise the level" means to move the answer towards "No".
  *
- * Each candidate change (a `Remedy` from remediations.ts) is simulated and evaluated with the custody rules,
- * so the answer that it promises is computed like any other.
+ * Each candidate change (a `Remediation` from remediations.ts) is simulated and evaluated with the custody
+ * rules, so the answer that it promises is computed like any other.
  *
  * Sometimes only moving the data keeps out the provider or a government. The step is then the first
  * encryption option that keeps them out, as in the conclusion of compare.ts. A smaller move is not
@@ -12,25 +12,25 @@
  */
 
 import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
-import type { Judged } from '../../../custody/evaluate-facts.ts';
+import type { Evaluation } from '../../../custody/evaluate-facts.ts';
 import { compareLevels, isYes, type Level } from '../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT, XKS_CAUSE, XKS_PROVIDER } from '../../../custody/names.ts';
-import { type Cuts, isCut, type Permit } from '../collect/callers/access-path.ts';
+import { isRemoved, type Permit, type RemovedPermits } from '../collect/callers/access-path.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { isPresent } from '../collect/secrets/key-history.ts';
 import type { Rating } from '../model/report.ts';
 import type { FoundActors } from '../rate/find-actors.ts';
-import { Ladder, withFacts } from '../rate/level-rater.ts';
+import { LevelRater, withFacts } from '../rate/level-rater.ts';
 import { groupOfActor, isProviderOrGovernment, sameActorIn } from '../rate/main-parties.ts';
 import { ratingOf } from '../rate/rating.ts';
 import { joinWords } from '../text/party-names.ts';
 import type { CollectedEvidence } from './evidence.ts';
 import {
-  cutRemedy,
+  cutRemediation,
   isCuttable,
   moveTo,
-  type Remedy,
-  remediesInPlace,
+  type Remediation,
+  remediationsInPlace,
   requireQuorum,
   type Situation,
   useKeyHost,
@@ -50,15 +50,15 @@ export interface Advice {
 
 export interface Change {
   readonly what: string;
-  readonly cuts: Cuts;
-  readonly after: Judged;
+  readonly cuts: RemovedPermits;
+  readonly after: Evaluation;
 }
 
-export interface AdviceRequest extends Situation, Pick<FoundActors, 'actors' | 'supposed' | 'ladder'> {
+export interface AdviceRequest extends Situation, Pick<FoundActors, 'actors' | 'supposed' | 'levelRater'> {
   readonly collected: CollectedEvidence;
   /** The current answer level of the actor that has the most access. */
   readonly level: Level;
-  collect(found: FoundSubject, cuts: Cuts): Promise<CollectedEvidence>;
+  collect(found: FoundSubject, cuts: RemovedPermits): Promise<CollectedEvidence>;
   /** Yields to other requests between two evaluations. */
   pause(): Promise<unknown>;
 }
@@ -81,8 +81,8 @@ const MOVE_PROVIDERS_DATA =
  * such as a quorum.
  */
 export async function advise(asked: AdviceRequest): Promise<Advice | undefined> {
-  const { found, collected, level, actors, ladder } = asked;
-  const isYours = actors.some((actor) => groupOfActor(ladder.judged, actor) === 'yours');
+  const { found, collected, level, actors, levelRater } = asked;
+  const isYours = actors.some((actor) => groupOfActor(levelRater.judged, actor) === 'yours');
   if (level === 'no' || (isYours && level !== 'for-ever')) return undefined;
   const request = { ...asked, collectedAfter: new Map([['', collected]]) };
   // In a tenant's view, any path from another account leaves the answer unknown.
@@ -90,7 +90,7 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   // A quorum changes only who can take the key.
   const quorum = level === 'for-ever' ? requireQuorum(request) : [];
   const keyHost = level === 'for-ever' && suitsKeyHost(asked) ? useKeyHost(request) : [];
-  const inPlace = [...quorum, ...keyHost, ...(isYours ? [] : remediesInPlace(request)), ...cuts];
+  const inPlace = [...quorum, ...keyHost, ...(isYours ? [] : remediationsInPlace(request)), ...cuts];
   // Offer a new key on this server only if the present key is here too. Otherwise it would be a step back.
   const isHere = found.keys.every(({ materials }) => materials.every(isPresent));
   const ways = [...(isHere ? (['customer-key'] as const) : []), 'own-hsms', 'own-server'] as const;
@@ -117,7 +117,7 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
         Array.fromAsync(needed, async (remedy) => ({
           what: remedy.what,
           cuts: remedy.cuts ?? [],
-          after: (await ladderAfter(request, [remedy])).judged,
+          after: (await levelRaterAfter(request, [remedy])).judged,
         })),
     };
   }
@@ -128,22 +128,22 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
  * Whether to recommend a key host. It protects against an attacker with root. Against a stolen server, manual
  * unsealing is better, unless the server already uses a key host.
  */
-function suitsKeyHost({ actors, ladder, machine }: AdviceRequest): boolean {
+function suitsKeyHost({ actors, levelRater, machine }: AdviceRequest): boolean {
   const groups = machine.seal.isOnKeyHost ? ['intruder', 'thief'] : ['intruder'];
-  return actors.every((actor) => groups.includes(groupOfActor(ladder.judged, actor)));
+  return actors.every((actor) => groups.includes(groupOfActor(levelRater.judged, actor)));
 }
 
 /**
  * Joins the steps of the remedies. A shared step is kept only at its last position, where it serves them all.
  */
-const stepsOf = (remedies: readonly Remedy[]): readonly string[] =>
+const stepsOf = (remedies: readonly Remediation[]): readonly string[] =>
   remedies.flatMap(({ steps }, index) =>
     steps.filter((step) => !remedies.slice(index + 1).some((later) => later.steps.includes(step))),
   );
 
 /** Returns the levels that a move should exceed, in the order in which they are tried. */
-function levelsToExceed({ level, actors, ladder }: AdviceRequest): readonly Level[] {
-  return actors.every((actor) => isProviderOrGovernment(ladder.judged, actor)) && isYes(level)
+function levelsToExceed({ level, actors, levelRater }: AdviceRequest): readonly Level[] {
+  return actors.every((actor) => isProviderOrGovernment(levelRater.judged, actor)) && isYes(level)
     ? ['not-known', level]
     : [level];
 }
@@ -152,23 +152,25 @@ function levelsToExceed({ level, actors, ladder }: AdviceRequest): readonly Leve
  * Returns `move` with a minimal subset of `optional` that raises the level. Returns undefined if even all of
  * them together do not raise it.
  */
-async function smallestOf(request: Trial, optional: readonly Remedy[], move: readonly Remedy[]) {
-  const tryRemedies = async (needed: readonly Remedy[]) => {
+async function smallestOf(request: Trial, optional: readonly Remediation[], move: readonly Remediation[]) {
+  const tryRemediations = async (needed: readonly Remediation[]) => {
     if (needed.length === 0) return undefined;
-    const ladder = await ladderAfter(request, needed);
-    const { standing } = ladder.placeWorst(request.actors.map((actor) => sameActorIn(ladder.judged, actor)));
+    const levelRater = await levelRaterAfter(request, needed);
+    const { standing } = levelRater.placeWorst(
+      request.actors.map((actor) => sameActorIn(levelRater.judged, actor)),
+    );
     return compareLevels(standing.level, request.level) > 0
       ? { needed, after: ratingOf(standing) }
       : undefined;
   };
-  let best = await tryRemedies([...optional, ...move]);
+  let best = await tryRemediations([...optional, ...move]);
   if (best === undefined) return undefined;
   for (const remedy of optional)
-    best = (await tryRemedies(best.needed.filter((other) => other !== remedy))) ?? best;
+    best = (await tryRemediations(best.needed.filter((other) => other !== remedy))) ?? best;
   return best;
 }
 
-async function ladderAfter(request: Trial, remedies: readonly Remedy[]): Promise<Ladder> {
+async function levelRaterAfter(request: Trial, remedies: readonly Remediation[]): Promise<LevelRater> {
   const found = remedies.reduce(
     (before, { changeSubject }) => changeSubject?.(before) ?? before,
     request.found,
@@ -188,7 +190,7 @@ async function ladderAfter(request: Trial, remedies: readonly Remedy[]): Promise
     ] as typeof all),
   );
   await request.pause();
-  return new Ladder(
+  return new LevelRater(
     { facts: { ...facts, facts: await collected.checkSoleHolders(facts.facts) }, ...inUse },
     found.subject,
   );
@@ -201,7 +203,7 @@ async function ladderAfter(request: Trial, remedies: readonly Remedy[]): Promise
 async function cutPaths(
   { found, collected, actors, collect }: Trial,
   others: readonly string[],
-): Promise<readonly Remedy[]> {
+): Promise<readonly Remediation[]> {
   const parties = [ANYBODY, 'any account', ...others, ...actors.flatMap((actor) => actor.parties)];
   const cuts: Permit[] = [];
   for (let { paths } = collected; cuts.length < MAX_CUTS; { paths } = await collect(found, [...cuts])) {
@@ -211,15 +213,15 @@ async function cutPaths(
         ({ origin, steps }) => origin === XKS_PROVIDER || steps[0]?.from.split(':')[4] !== found.account,
       )
       .flatMap(({ steps }) => steps.flatMap(({ permits }) => permits))
-      .find((permit) => isCuttable(permit, found.account) && !isCut(cuts, permit));
+      .find((permit) => isCuttable(permit, found.account) && !isRemoved(cuts, permit));
     if (next === undefined) break;
     cuts.push(next);
   }
   // Removing a statement renumbers the later ones, so one command must remove all statements from a policy.
   const groups = Map.groupBy(cuts, ({ kind, on }) => (kind === 'session' ? kind : `${kind} ${on}`));
   return [...groups.values()]
-    .flatMap(cutRemedy)
+    .flatMap(cutRemediation)
     .toSorted((a, b) => Number(endsSessions(a)) - Number(endsSessions(b)));
 }
 
-const endsSessions = ({ cuts }: Remedy): boolean => cuts?.[0]?.kind === 'session';
+const endsSessions = ({ cuts }: Remediation): boolean => cuts?.[0]?.kind === 'session';

@@ -6,7 +6,7 @@
  */
 
 import type { Step } from '../../../base/aws/shapes/lockholm.ts';
-import { type Actor, governmentUnder, UNDECLARED_LAW } from '../../../custody/actors.ts';
+import { type Actor, governmentUnder, UNDECLARED_JURISDICTION } from '../../../custody/actors.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { doubtOf } from '../../../custody/doubts.ts';
 import { TENANT } from '../../../custody/facts.ts';
@@ -64,7 +64,7 @@ export function withoutAdvice(standing: Standing): string | undefined {
   if (judged.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
     return 'A disclosure cannot be undone.';
   const isYou = (party: string) => judged.parties.kind(party) === TENANT;
-  if (through === 'order' && governmentUnder(judged, UNDECLARED_LAW).parties.some(isYou))
+  if (through === 'order' && governmentUnder(judged, UNDECLARED_JURISDICTION).parties.some(isYou))
     return 'Your own jurisdiction is not declared, so every jurisdiction is assumed to apply. Declare it with lockholm custody declare --law COUNTRY.';
   const isServed = judged.world.each('mem').some(({ process }) => process === VOLUME_HOST);
   if (isServed && isYes(level))

@@ -9,7 +9,7 @@
 import { DAY_MS } from '../../../base/clock.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
-import { PULLED_COPY, REPLACED_DATA } from '../../../custody/names.ts';
+import { OFF_SITE_BACKUP, REPLACED_DATA } from '../../../custody/names.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { KnownBackup } from '../collect/sources.ts';
 
@@ -34,7 +34,7 @@ const OUTLAST_HISTORY = [
   'Wait for that many days, after which the database and its backups must keep no deleted row.',
 ];
 
-const OUTLAST_PULLED_COPY = [
+const OUTLAST_OFF_SITE_BACKUP = [
   'Wait until the off-site backup has no run with the old data. TIME is then the "oldest data" that lockholm backup verify prints for its oldest run.',
   'lockholm custody declare --pulled-since TIME',
 ];
@@ -104,7 +104,7 @@ const stalledStep = ({ id, created, isPruningStopped }: KnownBackup): string =>
   `Backup ${id} still goes back to ${toIsoTime(created).slice(0, 10)}, ${isPruningStopped ? 'and damage keeps it from expiring' : 'beyond its retention'}. The operator must get it pruned again: see lockholm status.`;
 
 export function deletionSteps({ id, where }: KnownBackup): readonly string[] {
-  if (id === PULLED_COPY) return OUTLAST_PULLED_COPY;
+  if (id === OFF_SITE_BACKUP) return OUTLAST_OFF_SITE_BACKUP;
   return where === 'moved'
     ? [`Destroy every copy of backup ${id}.`, `lockholm backup delete ${quoteForShell(id)} --gone`]
     : [`lockholm backup delete ${quoteForShell(id)} --yes`];

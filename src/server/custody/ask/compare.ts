@@ -21,15 +21,15 @@ import { HARDWARE_ASSUMPTION } from '../collect/hsms/device.ts';
 import { EXPORT_HOURS } from '../model/cost.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
-import { Ladder } from '../rate/level-rater.ts';
+import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties, sameActorIn } from '../rate/main-parties.ts';
 import { rateParty, ratingOf } from '../rate/rating.ts';
-import { type Audience, audienceOf, describeWay } from '../simulate/encryption-option-text.ts';
-import { wayName, waySubject, ways } from '../simulate/encryption-options.ts';
+import { type Audience, audienceOf, describeOption } from '../simulate/encryption-option-text.ts';
+import { optionName, optionSubject, ways } from '../simulate/encryption-options.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../text/key-host.ts';
 import { collectEvidence } from './evidence.ts';
 
-const SUPPOSED = [
+const SIMULATED = [
   'The comparison assumes that each key is new, and that only your own account may use it. It assumes that you have the only other copy of an imported key.',
   'It assumes that HSMs are unlocked, and that their secrets were never saved on the machine of the server or of the HSMs.',
   'Anyone with no declared jurisdiction is subject to every jurisdiction.',
@@ -65,8 +65,8 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
   const account = sources.viewer ?? FIRST_ACCOUNT;
   const collector = await Collector.open(sources);
   const ladders = await Array.fromAsync(wayIdValues, async (id) => {
-    const found = waySubject(id, account, sources.now());
-    return new Ladder(await collectEvidence(sources, collector, found), found.subject);
+    const found = optionSubject(id, account, sources.now());
+    return new LevelRater(await collectEvidence(sources, collector, found), found.subject);
   });
   const columns = columnsOf(ladders);
   const audience = await audienceOf(sources, account, collector.machine);
@@ -75,10 +75,10 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
     SetUp: audience.setUp,
     Parties: columns.map(({ actor, name, role }) => ({ Actor: actor, Name: name, Role: role })),
     Ways: wayIdValues.map((id, row) => {
-      const { name, about, steps } = describeWay(id, audience);
+      const { name, about, steps } = describeOption(id, audience);
       return {
         Id: id,
-        Subject: wayName(id),
+        Subject: optionName(id),
         Name: name,
         About: about,
         Steps: steps,
@@ -88,7 +88,7 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
     }),
     Conclusion: conclusionOf(columns, audience),
     Supposed: [
-      ...SUPPOSED,
+      ...SIMULATED,
       ...(audience.hasKeyHost ? WITH_KEY_HOST : []),
       ...(audience.hardware === undefined ? [] : [WITH_HARDWARE]),
     ],
@@ -100,10 +100,10 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
  * Returns a column for each main party of any option. External principals get one only if an answer about
  * them is not "No".
  */
-function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
+function columnsOf(ladders: readonly LevelRater[]): readonly Column[] {
   const columns = new Map<string, Column>();
-  for (const ladder of ladders)
-    for (const actor of mainParties(ladder.judged)) {
+  for (const levelRater of ladders)
+    for (const actor of mainParties(levelRater.judged)) {
       if (columns.has(actor.id)) continue;
       const ratings = ladders.map((each, row) => {
         const rating = ratingOf(each.place(sameActorIn(each.judged, actor)));
@@ -112,7 +112,7 @@ function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
         const how = rating.level === 'for-now' ? `on your own machine, ${rating.how}` : 'on your own machine';
         return isMoved && isYes(rating.level) ? { ...rating, how } : rating;
       });
-      columns.set(actor.id, { ...rateParty(ladder, actor, true), ratings });
+      columns.set(actor.id, { ...rateParty(levelRater, actor, true), ratings });
     }
   return [...columns.values()]
     .filter(({ group, ratings }) => group !== 'strangers' || ratings.some(({ level }) => level !== 'no'))
@@ -126,7 +126,7 @@ function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
 function conclusionOf(columns: readonly Column[], audience: Audience): string {
   if (isUndeclared(audience.setUp))
     return 'You have not yet declared who runs this server, so the answers assume the worst case: a provider runs it, and every government can order that provider.';
-  const nameOf = (id: WayId) => describeWay(id, audience).name;
+  const nameOf = (id: WayId) => describeOption(id, audience).name;
   const asked = columns.filter(({ group }) => group === 'provider' || group === 'government');
   const firstWay = (holds: (level: Level) => boolean) =>
     wayIdValues.find(

@@ -11,7 +11,7 @@ import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../../../custody/doubts.ts';
 import { type Fact, factsOfKind } from '../../../custody/facts.ts';
 import { isSafe } from '../../../custody/levels.ts';
 import { ANYBODY, bucketName } from '../../../custody/names.ts';
-import { World } from '../../../custody/rules/clause.ts';
+import { FactIndex } from '../../../custody/rules/clause.ts';
 import { doubtAbout, hasUnknownOrigin } from '../../../custody/rules/unknown.ts';
 import { copiesTopic, IN_PLACE, poolTopic } from '../../platform/audit/views/deliveries.ts';
 import { bucketArn } from '../../services/s3/index.ts';
@@ -24,7 +24,7 @@ import { UnknownContentError } from '../collect/copies/tallied-rows.ts';
 import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
 import type { Sources } from '../collect/sources.ts';
 import type { ReporterParts } from '../model/parts.ts';
-import { Ladder } from '../rate/level-rater.ts';
+import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties } from '../rate/main-parties.ts';
 import { transferredKeySubjects } from '../subjects/hsm-subjects.ts';
 import { findWithHistory } from '../subjects/subjects.ts';
@@ -208,7 +208,7 @@ async function copyDoubts(parts: Parts, found: FoundSubject, copy: FoundSubject)
 
 /** Whether the answer is "not known" even for parties that the facts do not name. */
 function hasUnknownHolder({ facts }: Collected): boolean {
-  const world = new World(facts);
+  const world = new FactIndex(facts);
   return (
     doubtAbout(world, []) !== undefined ||
     world.each('came').some(({ material }) => hasUnknownOrigin(world, material))
@@ -230,20 +230,22 @@ const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
 
 /** Returns a doubt for each party that may read the copy. If only a group can, all its members count. */
 function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Doubt): readonly Fact[] {
-  const ladder = new Ladder({ facts }, subject);
+  const levelRater = new LevelRater({ facts }, subject);
   // For the original, governments are evaluated without the owner's own parties, so do the same for the copy.
-  const ableActors = [...actorsOf(ladder.judged), ...mainParties(ladder.judged)]
-    .flatMap((actor) => [...new Set([actor, ladder.withoutYours(actor)])])
-    .filter((actor) => !isSafe(ladder.own(actor).level));
+  const ableActors = [...actorsOf(levelRater.judged), ...mainParties(levelRater.judged)]
+    .flatMap((actor) => [...new Set([actor, levelRater.withoutYours(actor)])])
+    .filter((actor) => !isSafe(levelRater.own(actor).level));
   const readers = new Set<string>();
   for (const { parties } of ableActors.toSorted((a, b) => a.parties.length - b.parties.length))
     if (!parties.some((party) => readers.has(party))) for (const party of parties) readers.add(party);
   // Copy the jurisdictions of external parties too, such as the host of the copy's HSMs. The original's facts
   // may lack them.
-  const isOutsider = (party: string) => ladder.judged.parties.owner(party) === party;
+  const isExternalPrincipal = (party: string) => levelRater.judged.parties.owner(party) === party;
   return [
     ...factsOfKind(facts.facts, 'party').filter(({ party }) => readers.has(party)),
-    ...factsOfKind(facts.facts, 'law').filter(({ party }) => readers.has(party) && isOutsider(party)),
+    ...factsOfKind(facts.facts, 'law').filter(
+      ({ party }) => readers.has(party) && isExternalPrincipal(party),
+    ),
     ...[...readers].flatMap((party) => withBasis(recorded('journal'), { fact: 'unproven', party, ...doubt })),
   ];
 }

@@ -12,16 +12,16 @@ import { isYes } from '../../../custody/levels.ts';
 import { ANYBODY, credentialName } from '../../../custody/names.ts';
 import { type Atom, member } from '../../../custody/rules/clause.ts';
 import { withoutOpening } from '../../../custody/rules/verdict.ts';
-import { type AccessPath, isCut } from '../collect/callers/access-path.ts';
-import { type Ladder, pathOf, type Standing } from '../rate/level-rater.ts';
+import { type AccessPath, isRemoved } from '../collect/callers/access-path.ts';
+import { type LevelRater, pathOf, type Standing } from '../rate/level-rater.ts';
 import { labelOfActor } from '../rate/main-parties.ts';
 import { ratingOf } from '../rate/rating.ts';
-import { capitalize, joinWords, partyWords } from '../text/party-names.ts';
-import { callStep, gainWords, reasonsOf } from '../text/proof-steps.ts';
+import { capitalize, joinWords, partyText } from '../text/party-names.ts';
+import { callStep, gainText, reasonsOf } from '../text/proof-steps.ts';
 import type { Change } from './advice.ts';
 
 export interface Drawing {
-  readonly ladder: Ladder;
+  readonly levelRater: LevelRater;
   readonly actor: Actor;
   readonly standing: Standing;
   /** The label of the data. */
@@ -35,11 +35,11 @@ export interface Drawing {
  * by those for the other questions to which the actor can contribute.
  */
 export function diagramsOf(drawing: Drawing): readonly Diagram[] {
-  const { ladder, standing } = drawing;
-  const actor = ladder.withoutYours(drawing.actor);
+  const { levelRater, standing } = drawing;
+  const actor = levelRater.withoutYours(drawing.actor);
   const others = questions
     .filter((question) => question !== standing.by)
-    .map((question) => ladder.own(actor, question))
+    .map((question) => levelRater.own(actor, question))
     .filter(({ level }) => level !== 'no' && level !== 'not-known');
   return [standing, ...others].map((each) => ({
     Question: each.by,
@@ -75,16 +75,16 @@ class Graph {
 
   constructor(drawing: Drawing) {
     this.#drawing = drawing;
-    this.#alone = prove(drawing.ladder.judged[drawing.standing.from].clauses, drawing.actor.parties);
+    this.#alone = prove(drawing.levelRater.judged[drawing.standing.from].clauses, drawing.actor.parties);
     this.#unplaced = new Set(drawing.changes);
   }
 
   draw(): readonly DiagramNode[] {
-    const { ladder, actor, standing, what } = this.#drawing;
+    const { levelRater, actor, standing, what } = this.#drawing;
     this.#add({
       Id: ACTOR,
       Kind: 'actor',
-      Label: capitalize(labelOfActor(ladder.judged, actor)),
+      Label: capitalize(labelOfActor(levelRater.judged, actor)),
       IsReached: true,
     });
     // Draw no path for "Not known", because another party's path would not explain that answer.
@@ -119,10 +119,10 @@ class Graph {
     for (const call of path?.steps ?? []) {
       const { Gain, Because } = callStep(call, step.rule);
       const node = { Id: `call(${call.to})`, Label: capitalize(Gain), Needs, IsReached, Because };
-      const cut = this.#cut(({ cuts }) => call.permits.some((permit) => isCut(cuts, permit)));
+      const cut = this.#cut(({ cuts }) => call.permits.some((permit) => isRemoved(cuts, permit)));
       Needs = [this.#add({ ...node, Kind: 'call', ...cut })];
     }
-    const Label = capitalize(gainWords(Id));
+    const Label = capitalize(gainText(Id));
     return [
       this.#add({
         Id,
@@ -140,7 +140,7 @@ class Graph {
     const { actor } = this.#drawing;
     if (actor.kind !== 'authority' && actor.parties.join() === party) return ACTOR;
     const IsReached = actor.parties.includes(party);
-    const Label = capitalize(partyWords(party));
+    const Label = capitalize(partyText(party));
     return this.#add({ Id: member(party), Kind: 'party', Label, Needs: IsReached ? [ACTOR] : [], IsReached });
   }
 

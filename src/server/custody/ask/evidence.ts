@@ -5,13 +5,13 @@
  */
 
 import type { Facts } from '../../../custody/facts.ts';
-import type { Cuts } from '../collect/callers/access-path.ts';
+import type { RemovedPermits } from '../collect/callers/access-path.ts';
 import type { Collected, Collector, FactsOfCopies } from '../collect/collector.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { findHardware } from '../collect/hsms/device.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import type { Evidence } from '../rate/level-rater.ts';
-import { supposeKeyHost } from '../simulate/key-host.ts';
+import { simulateKeyHost } from '../simulate/key-host.ts';
 import { factsOnOwnServer } from '../simulate/own-server.ts';
 import { factsWhileStopped } from '../simulate/stopped-server.ts';
 import {
@@ -19,9 +19,9 @@ import {
   heldByTenant,
   isWithdrawn,
   NEW_MATERIAL,
-  supposeHsms,
-  supposeImported,
-  supposeQuorum,
+  simulateHsms,
+  simulateImported,
+  simulateQuorum,
 } from '../simulate/what-if.ts';
 import { collectWithCopies } from './data-copies.ts';
 
@@ -37,20 +37,20 @@ export async function collectEvidence(
   sources: ReporterParts,
   shared: Collector,
   found: FoundSubject,
-  cuts?: Cuts,
+  cuts?: RemovedPermits,
 ): Promise<CollectedEvidence> {
   const collectAs = (subject: FoundSubject, stores?: 'connected' | 'disconnected') => {
     const { machine, people } = shared.custodianContext;
     const hardwareOf = (account: string) => findHardware(sources, account, machine);
-    const hsms = supposeHsms(sources.hsm, sources.now, hardwareOf, stores);
+    const hsms = simulateHsms(sources.hsm, sources.now, hardwareOf, stores);
     const server = subject.supposed?.hasKeyHost
-      ? shared.withMachine(supposeKeyHost(machine, people))
+      ? shared.withMachine(simulateKeyHost(machine, people))
       : shared;
-    const collector = server.withHsms(subject.supposed?.hasQuorum ? supposeQuorum(hsms) : hsms);
+    const collector = server.withHsms(subject.supposed?.hasQuorum ? simulateQuorum(hsms) : hsms);
     const collect = async (each: FoundSubject, ofCopies?: FactsOfCopies) => {
       const collected = await collector.collect(each, cuts, ofCopies);
       await sources.admit?.(each, collected);
-      const facts = supposeFacts(collected.facts, each);
+      const facts = simulateFacts(collected.facts, each);
       return {
         ...collected,
         facts: sources.isStopped ? factsWhileStopped(facts, shared.machine.host) : facts,
@@ -60,12 +60,12 @@ export async function collectEvidence(
   };
   const collected = await collectAs(found, found.supposed?.isDisconnected ? 'disconnected' : undefined);
   if (!isWithdrawn(found, collected)) return collected;
-  const inUse = await collectAs(supposeImported(found, sources.now()), 'connected');
+  const inUse = await collectAs(simulateImported(found, sources.now()), 'connected');
   const resumedBy = found.keys.some(awaitsImport) ? 'reimport' : 'reconnect';
   return { ...collected, resumedBy, factsInUse: inUse.facts, pathsInUse: inUse.paths };
 }
 
-function supposeFacts(given: Facts, { supposed }: FoundSubject): Facts {
+function simulateFacts(given: Facts, { supposed }: FoundSubject): Facts {
   const facts = supposed?.hasSoleCopy
     ? { ...given, facts: heldByTenant([NEW_MATERIAL])(given.facts) }
     : given;

@@ -4,7 +4,7 @@
  * a step of the proof, so the phrase cannot describe access that the facts do not support.
  */
 
-import type { Judged } from '../../../custody/evaluate-facts.ts';
+import type { Evaluation } from '../../../custody/evaluate-facts.ts';
 import type { Step } from '../../../custody/explain.ts';
 import { type FactName, type FactOf, factsOfKind, TENANT } from '../../../custody/facts.ts';
 import {
@@ -48,7 +48,7 @@ export function ownCall(step: Step, calls: readonly AccessPath[]): AccessPath | 
 }
 
 /** Returns the party and the hardware HSM, if the proof takes the key from a backup of that HSM. */
-export function deviceBackupIn({ world }: Judged, proof: Step) {
+export function deviceBackupIn({ world }: Evaluation, proof: Step) {
   const keeper = factOf(decidingStep(proof), 'keeper');
   const device = keeper && deviceWith(world.each('stored'), keeper.secret);
   return keeper && device !== undefined ? { holder: keeper.party, device } : undefined;
@@ -59,7 +59,7 @@ export function deviceBackupIn({ world }: Judged, proof: Step) {
  * key` after `use`, for a sentence that has already named the key.
  */
 export function pathPhrase(
-  judged: Judged,
+  judged: Evaluation,
   proof: Step,
   calls: readonly AccessPath[],
   used = 'the key',
@@ -68,24 +68,24 @@ export function pathPhrase(
   const call = ownCall(step, calls);
   if (call !== undefined) return callPhrase(call);
   const backup = deviceBackupIn(judged, proof);
-  if (backup !== undefined) return `take the key from a backup of ${placeWords(backup.device)}`;
+  if (backup !== undefined) return `take the key from a backup of ${placeText(backup.device)}`;
   const [{ process = '' } = {}] = step.facts.filter((fact) => 'process' in fact);
   const where = locate(judged, process, step).words;
   const { place = '', secret } = factOf(step, 'stored') ?? {};
   const [credential, wrapping] = step.because.map(firstSecret);
   switch (step.rule) {
     case rules.memoryRevealsSecret:
-      return `copy the key from ${memoryWords(judged, process, step)}`;
+      return `copy the key from ${memoryText(judged, process, step)}`;
     case rules.clearCopyRevealsSecret:
-      return `${secret === UNENCRYPTED ? 'read it unencrypted in' : 'take the key from'} ${placeWords(place)}`;
+      return `${secret === UNENCRYPTED ? 'read it unencrypted in' : 'take the key from'} ${placeText(place)}`;
     case rules.lockedCopyRevealsSecret:
-      return `take the key from ${placeWords(place)}, and decrypt it with ${secretWords(judged, wrapping, place)}`;
+      return `take the key from ${placeText(place)}, and decrypt it with ${secretText(judged, wrapping, place)}`;
     case rules.wrappingRevealsMaterial:
-      return `export the key through ${where}, with ${secretWords(judged, credential)}`;
+      return `export the key through ${where}, with ${secretText(judged, credential)}`;
     case rules.credentialAllowsUse: {
       // A credential is named only if it was found in a file, because moving that file ends the path.
       if (credential && factOf(credential, 'stored'))
-        return `use ${used} through ${where}, with ${secretWords(judged, credential)}`;
+        return `use ${used} through ${where}, with ${secretText(judged, credential)}`;
       return `use ${used} through ${entryPoint(judged, step).words}`;
     }
     case rules.processAllowsUse:
@@ -104,7 +104,7 @@ export function pathPhrase(
 }
 
 /** Locates the process through which a step uses a credential. */
-function entryPoint(judged: Judged, step: Step): Location {
+function entryPoint(judged: Evaluation, step: Step): Location {
   const [{ process = '' } = {}] = step.facts.filter((fact) => 'process' in fact);
   const [credential] = step.because.map(firstSecret);
   const entered = credential && factOf(credential, 'mem');
@@ -115,7 +115,7 @@ function entryPoint(judged: Judged, step: Step): Location {
  * Whether the proof uses the key through the server's machine, with a credential that is not taken from a
  * file.
  */
-export function isUseThroughServer(judged: Judged, proof: Step, calls: readonly AccessPath[]): boolean {
+export function isUseThroughServer(judged: Evaluation, proof: Step, calls: readonly AccessPath[]): boolean {
   const step = decidingStep(proof);
   if (step.rule !== rules.credentialAllowsUse || ownCall(step, calls) !== undefined) return false;
   const [credential] = step.because.map(firstSecret);
@@ -144,7 +144,7 @@ function callPhrase({ steps, isCertain }: AccessPath): string {
   return isCertain ? phrase : `possibly ${phrase}`;
 }
 
-const isYours = ({ world, parties }: Judged, host: string | undefined): boolean =>
+const isYours = ({ world, parties }: Evaluation, host: string | undefined): boolean =>
   [...world.each('root'), ...world.each('provider')]
     .filter((fact) => fact.host === host && !parties.isSupposed(fact.party))
     .every(({ party }) => parties.owner(party) === TENANT);
@@ -161,14 +161,14 @@ interface Location {
  * Describes where a process runs. If a key host does not count as separate, its engines are listed on both
  * machines, so the machine in the proof is preferred.
  */
-function locate(judged: Judged, process: string, step: Step): Location {
+function locate(judged: Evaluation, process: string, step: Step): Location {
   const all = judged.world.each('proc');
   const inProof = allSteps(step).flatMap(({ facts }) => factsOfKind(facts, 'proc'));
   const { role, host } = [...inProof, ...all].find((each) => each.process === process) ?? {};
   const elsewhere = (words: string): Location => ({ words, isOnServer: false, isHsm: false });
   if (role === 'network') return elsewhere('the network, where calls are not encrypted');
   if (role === KEY_HOST) return elsewhere('the key host');
-  if (role === DEVICE_ROLE) return elsewhere(placeWords(process));
+  if (role === DEVICE_ROLE) return elsewhere(placeText(process));
   const [server, other] = isYours(judged, host) ? ['your server', 'your own machine'] : ['this server', host];
   const isOnServer = other === undefined || all.some((each) => each.role === 'front' && each.host === host);
   const machine = isOnServer ? server : other;
@@ -176,13 +176,13 @@ function locate(judged: Judged, process: string, step: Step): Location {
   return { words: isHsm ? `the HSMs on ${machine}` : machine, isOnServer, isHsm };
 }
 
-function memoryWords(judged: Judged, process: string, step: Step): string {
+function memoryText(judged: Evaluation, process: string, step: Step): string {
   const { words, isOnServer, isHsm } = locate(judged, process, step);
   return isOnServer && !isHsm ? `${words}’s memory` : `the memory of ${words}`;
 }
 
 /** Whether HSMs on your own machine are the only processes that have the key. */
-export function isInYourHsms(judged: Judged): boolean {
+export function isInYourHsms(judged: Evaluation): boolean {
   const { world, materials } = judged;
   const holders = world
     .each('mem')
@@ -215,15 +215,15 @@ const secrets = new Map([
 /**
  * Names the secret that a step yields, and its source. `near` is a place that the phrase has already named.
  */
-function secretWords(judged: Judged, step: Step | undefined, near?: string): string {
+function secretText(judged: Evaluation, step: Step | undefined, near?: string): string {
   const [{ secret = '' } = {}] = step?.facts.filter((fact) => 'secret' in fact) ?? [];
   const name = secrets.get(secret.split(':')[0] ?? '') ?? 'a secret';
   const [stored, mem] = step ? [factOf(step, 'stored'), factOf(step, 'mem')] : [];
   if (stored)
     return stored.place === near
       ? `${name}, which is stored in the same place`
-      : `${name} from ${placeWords(stored.place)}`;
-  return step && mem ? `${name} from ${memoryWords(judged, mem.process, step)}` : name;
+      : `${name} from ${placeText(stored.place)}`;
+  return step && mem ? `${name} from ${memoryText(judged, mem.process, step)}` : name;
 }
 
 const places: readonly (readonly [prefix: string, words: string])[] = [
@@ -244,5 +244,5 @@ const places: readonly (readonly [prefix: string, words: string])[] = [
   ['volumes:', 'the files of the volumes'],
 ];
 
-export const placeWords = (place: string): string =>
+export const placeText = (place: string): string =>
   places.find(([prefix]) => place.startsWith(prefix))?.[1] ?? place.replace(/^device:/, 'the device ');

@@ -5,7 +5,7 @@
  * ../collect/hsms/quorum-gaps.ts finds the gaps.
  */
 
-import { secretsTagCommand, WITH_KEEPER } from '../../../base/aws/secrets-tag.ts';
+import { secretsTagCommand, WITH_HOLDER } from '../../../base/aws/secrets-tag.ts';
 import { REPLACED_DATA } from '../../../custody/names.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { EarlierBackup, FamilyQuorum, QuorumGap } from '../collect/hsms/hsm-facts.ts';
@@ -19,7 +19,7 @@ interface GapWords {
   readonly steps?: readonly string[];
 }
 
-const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
+const gapText = ({ kind, cluster, region }: QuorumGap): GapWords =>
   ({
     unattended: {
       because: `${cluster} unlocks automatically, so its machines can decrypt its keys`,
@@ -44,7 +44,7 @@ const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
         'Choose a holder for the unlock code, who has no password of the HSMs, no access key, and no access to the machines or backups. Only that holder may see the code that the next command makes. Have it approved with lockholm hsm approve, and run it again.',
         `lockholm hsm unlock-code replace --cluster-id ${cluster}`,
         'Give the holder the former code too. Take it out of every copy of the key store’s secrets. Keep the other secrets, but erase them from the machines of the server and the HSMs. The next command states that they are gone.',
-        secretsTagCommand(cluster, WITH_KEEPER, region),
+        secretsTagCommand(cluster, WITH_HOLDER, region),
       ],
     },
     'declared keeper': { because: `the declared holder of the unlock code of ${cluster} has further access` },
@@ -115,7 +115,7 @@ function describeEarlierBackups(quorum: FamilyQuorum, collected: Collected): rea
 export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
   quorumsOf(collected).flatMap((quorum) => {
     const reasons = [
-      ...quorum.gaps.map((gap) => gapWords(gap).because),
+      ...quorum.gaps.map((gap) => gapText(gap).because),
       ...describeEarlierBackups(quorum, collected),
     ];
     return quorum.size > 1 && reasons.length > 0
@@ -136,12 +136,12 @@ export function quorumAdvice(
   // No date can be promised for a repository whose pruning has fallen behind.
   const isFinal = ({ backup: { where, kind, days }, until }: (typeof copies)[number]) =>
     where === 'bucket' || kind === 'unknown' || (days !== undefined && until === undefined);
-  if (open.length === 0 || gaps.some((gap) => !gapWords(gap).steps) || copies.some(isFinal)) return undefined;
+  if (open.length === 0 || gaps.some((gap) => !gapText(gap).steps) || copies.some(isFinal)) return undefined;
   const day = open
     .map((quorum) => lastDay(quorum, collected))
     .toSorted()
     .at(-1);
-  const work = [...gaps.flatMap((gap) => gapWords(gap).steps ?? []), ...open.flatMap(removalSteps)];
+  const work = [...gaps.flatMap((gap) => gapText(gap).steps ?? []), ...open.flatMap(removalSteps)];
   const lasting = copies.flatMap(({ backup, until }) => (until === undefined ? backup : []));
   const mustWait = open.some(hasEarlierBackups) || gaps.some(({ kind }) => kind === 'unlock code');
   const wait = `Wait until ${day} (UTC), when the earlier backups have expired${work.length > 0 ? ', if you finish the other steps now' : ''}. Until then, the holder keeps the former unlock code, which opens them.`;

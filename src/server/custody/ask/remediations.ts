@@ -8,8 +8,8 @@
  * applies that model and evaluates the custody rules again. The steps of a remedy MUST achieve everything
  * that its model assumes.
  *
- * There are three groups. `cutRemedy` removes permissions, `remediesInPlace` keeps the current keys, and
- * `moveTo` re-encrypts the data under a new key.
+ * There are three groups. `cutRemediation` removes permissions, `remediationsInPlace` keeps the current keys,
+ * and `moveTo` re-encrypts the data under a new key.
  */
 
 import { parseStep } from '../../../base/text/next-step.ts';
@@ -17,15 +17,15 @@ import { shellCommand as sh } from '../../../base/text/printable.ts';
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import { CLEAR, type Fact, factsOfKind } from '../../../custody/facts.ts';
 import {
+  API_PROCESS,
   COMMAND,
   credentialName,
-  FRONT,
   KEY_HOST_KEY,
   SECRETS_FOLDER,
   SESSION_KEY,
 } from '../../../custody/names.ts';
 import { isOnYourMachine } from '../../../custody/set-up-text.ts';
-import type { Cuts, Permit } from '../collect/callers/access-path.ts';
+import type { Permit, RemovedPermits } from '../collect/callers/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { isInHardware } from '../collect/hsms/device.ts';
@@ -34,8 +34,8 @@ import type { KeyHistory } from '../collect/secrets/key-history.ts';
 import type { Credentials, Machine } from '../collect/sources.ts';
 import { soleHolderAdvice } from '../model/assumptions.ts';
 import { trackedSecrets } from '../records/inventory.ts';
-import { type Audience, describeWay, hsmPlace } from '../simulate/encryption-option-text.ts';
-import { type Way, wayNamed, ways } from '../simulate/encryption-options.ts';
+import { type Audience, describeOption, hsmPlace } from '../simulate/encryption-option-text.ts';
+import { optionNamed, type Way, ways } from '../simulate/encryption-options.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../simulate/what-if.ts';
 import { MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../text/seal-steps.ts';
 import { backupSteps } from './backup-steps.ts';
@@ -43,11 +43,11 @@ import { keyHostSteps } from './key-host-remediation.ts';
 import { quorumAdvice } from './quorum-advice.ts';
 import { closeSeal, separateFiles } from './seal-remediation.ts';
 
-export interface Remedy {
+export interface Remediation {
   readonly what: string;
   /** The steps to print. Words in capitals are placeholders for the user to fill in. */
   readonly steps: readonly string[];
-  readonly cuts?: Cuts;
+  readonly cuts?: RemovedPermits;
   readonly changeSubject?: (found: FoundSubject) => FoundSubject;
   readonly changeFacts?: (facts: readonly Fact[]) => readonly Fact[];
 }
@@ -76,7 +76,7 @@ export const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
   (kind === 'bucket policy' || kind === 'sharing' || on.split(':')[4] === account);
 
 /** Returns the remedy that removes permissions of one kind from one resource. */
-export function cutRemedy(cuts: Cuts): readonly Remedy[] {
+export function cutRemediation(cuts: RemovedPermits): readonly Remediation[] {
   if (cuts[0] === undefined) return [];
   const { kind, on } = cuts[0];
   const ids = cuts.map(({ id }) => id);
@@ -118,10 +118,10 @@ const deactivate = (id: string): string => sh`lockholm account access-key deacti
  * Returns the remedies that keep the present keys. The costliest comes first, because advice.ts tries to drop
  * them in this order.
  */
-export function remediesInPlace(situation: Situation): readonly Remedy[] {
+export function remediationsInPlace(situation: Situation): readonly Remediation[] {
   const { found, collected, credentials, machine, people } = situation;
   const { facts } = collected.facts;
-  const ifExposed = (secret: string, what: string, steps: readonly string[]): readonly Remedy[] => {
+  const ifExposed = (secret: string, what: string, steps: readonly string[]): readonly Remediation[] => {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
@@ -142,7 +142,7 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
   ];
 }
 
-const leaveToOperator = (remedy: Remedy): Remedy => ({
+const leaveToOperator = (remedy: Remediation): Remediation => ({
   ...remedy,
   steps: remedy.steps.map((step) =>
     parseStep(step).instruction !== ''
@@ -151,7 +151,7 @@ const leaveToOperator = (remedy: Remedy): Remedy => ({
   ),
 });
 
-const moveCredentials = ({ machine }: Situation): Remedy => ({
+const moveCredentials = ({ machine }: Situation): Remediation => ({
   what: 'move the credentials file off the machine',
   steps: [
     ...(machine.accessKeysInFolder.length > 0 ? MOVE_CREDENTIALS : []),
@@ -162,19 +162,22 @@ const moveCredentials = ({ machine }: Situation): Remedy => ({
   ),
 });
 
-function turnOnTls(facts: readonly Fact[]): readonly Remedy[] {
-  if (factsOfKind(facts, 'tls').some(({ process }) => process === FRONT)) return [];
+function turnOnTls(facts: readonly Fact[]): readonly Remediation[] {
+  if (factsOfKind(facts, 'tls').some(({ process }) => process === API_PROCESS)) return [];
   return [
     {
       what: 'turn on HTTPS',
       steps: ['Restart the server with --tls auto, and give its clients the new address and its CA.'],
-      changeFacts: (all) => [...all, ...withBasis(assumed('the question'), { fact: 'tls', process: FRONT })],
+      changeFacts: (all) => [
+        ...all,
+        ...withBasis(assumed('the question'), { fact: 'tls', process: API_PROCESS }),
+      ],
     },
   ];
 }
 
 /** Returns the remedy after which no single HSM user or administrator can export the key. */
-export function requireQuorum({ collected }: Situation): readonly Remedy[] {
+export function requireQuorum({ collected }: Situation): readonly Remediation[] {
   const advice = quorumAdvice(collected);
   const changeSubject = (found: FoundSubject) => ({
     ...found,
@@ -187,7 +190,7 @@ export function requireQuorum({ collected }: Situation): readonly Remedy[] {
  * Returns the remedy after which root on the server cannot take new material. Only the operator can follow
  * it.
  */
-export function useKeyHost({ machine, people, audience }: Situation): readonly Remedy[] {
+export function useKeyHost({ machine, people, audience }: Situation): readonly Remediation[] {
   const advice = keyHostSteps(machine, people);
   const changeSubject = (found: FoundSubject) => ({
     ...found,
@@ -196,7 +199,7 @@ export function useKeyHost({ machine, people, audience }: Situation): readonly R
   return advice.steps.length === 0 || audience.needsOperator ? [] : [{ ...advice, changeSubject }];
 }
 
-function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remedy[] {
+function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remediation[] {
   const saved = holdings
     .flatMap(({ cluster }) => cluster.savedSecrets ?? [])
     .filter(({ to }) => to === undefined);
@@ -221,7 +224,7 @@ function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Reme
  * Returns the remedy that removes leftover copies: objects under their earlier keys, the deleted sources of a
  * volume or snapshot, and deleted key material.
  */
-function removeCopies({ found, collected }: Situation): readonly Remedy[] {
+function removeCopies({ found, collected }: Situation): readonly Remediation[] {
   const { earlier = [] } = found;
   const deleted = factsOfKind(collected.facts.facts, 'destroyed').map(({ secret }) => secret);
   const deletions = deleted.map((id) => {
@@ -281,7 +284,7 @@ const eraseEarlierRows = ({ earlier = [] }: Pick<FoundSubject, 'earlier'>): read
   ...ERASE_ROWS,
 ];
 
-function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
+function declareSoleHolder(facts: readonly Fact[]): readonly Remediation[] {
   const held = factsOfKind(facts, 'sole').map(({ material }) => material);
   const materials = factsOfKind(facts, 'came').flatMap(({ material, from }) =>
     from === 'outside' && !held.includes(material) ? material : [],
@@ -378,15 +381,15 @@ const movesFor = (audience: Audience) => ({
 const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
 
 /** Returns the remedy that re-encrypts the data with another encryption option. */
-export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situation): Remedy {
-  const isNew = wayNamed(situation.found.name) !== undefined;
+export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situation): Remediation {
+  const isNew = optionNamed(situation.found.name) !== undefined;
   const copying = id === 'own-server' ? moveToOwnServer(situation) : moveData(situation);
   const what = movesFor(situation.audience)[id][isNew ? 1 : 0];
   const hasGuest = id === 'own-server' && situation.found.disk?.kind === 'volume';
   return {
     what: hasGuest ? 'encrypt in the guest, or move the data to your own server' : what,
     steps: [
-      ...describeWay(id, situation.audience).steps,
+      ...describeOption(id, situation.audience).steps,
       ...(isNew ? [] : [...avoidDevices(situation), ...copying]),
     ],
     changeSubject: underNewKey(situation.collected.facts.at, ways[id]),

@@ -6,18 +6,18 @@
 
 import type { Actor } from '../../../custody/actors.ts';
 import { doubtOf } from '../../../custody/doubts.ts';
-import type { Judged } from '../../../custody/evaluate-facts.ts';
+import type { Evaluation } from '../../../custody/evaluate-facts.ts';
 import type { Step } from '../../../custody/explain.ts';
 import { OPERATOR } from '../../../custody/facts.ts';
 import { isYes, levelOf } from '../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT } from '../../../custody/names.ts';
 import { ruleNumbers as rules } from '../../../custody/rules/clause.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
-import { canHaveLaw } from '../collect/parties/placeholders.ts';
+import { canHaveJurisdiction } from '../collect/parties/placeholders.ts';
 import { pathOf, type Standing } from '../rate/level-rater.ts';
 import { groupOfActor, groupOfParty, memberName, nameOfActor } from '../rate/main-parties.ts';
-import { hasCiphertext, isThroughKeyHost, isUnseen, whomWords } from '../rate/rating.ts';
-import { capitalize, namesOf, partyWords, UNDECLARED_AUTHORITY } from '../text/party-names.ts';
+import { hasCiphertext, isThroughKeyHost, isUnseen, whomText } from '../rate/rating.ts';
+import { capitalize, namesOf, partyText, UNDECLARED_AUTHORITY } from '../text/party-names.ts';
 import {
   allSteps,
   decidingStep,
@@ -27,7 +27,7 @@ import {
   isUseThroughServer,
   ownCall,
   pathPhrase,
-  placeWords,
+  placeText,
 } from './path-phrase.ts';
 
 const MAX_NAMES = 1;
@@ -46,15 +46,15 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
   const path = pathOf(standing);
   if (path === undefined || (through !== undefined && !isYes(levelOf(cells))))
     return `${name} cannot read it now, but that may change when you ${through ?? 'reconnect'} the key.`;
-  const agent = agentWords(judged, actor, path.step);
+  const agent = agentText(judged, actor, path.step);
   const can = `${agent} ${pathPhrase(judged, path.step, calls)}`;
   const canUseIt = `${agent} ${pathPhrase(judged, path.step, calls, 'it')}`;
   if (through !== undefined) return `Once you ${through} the key, ${canUseIt}.`;
   if (level === 'only-through') {
     const place = standing.ways.find(({ brings }) => brings === 'locked copy')?.place;
     return place === undefined
-      ? `${capitalize(can)}, but not without ${whomWords(standing)}.`
-      : `${name} can get an encrypted copy of the key from ${placeWords(place)}, but cannot decrypt it alone.`;
+      ? `${capitalize(can)}, but not without ${whomText(standing)}.`
+      : `${name} can get an encrypted copy of the key from ${placeText(place)}, but cannot decrypt it alone.`;
   }
   const backup = actor.kind === 'provider' ? deviceBackupIn(judged, path.step) : undefined;
   if (backup && judged.parties.owner(backup.holder) === OPERATOR)
@@ -65,28 +65,32 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
 }
 
 /** Returns the start of the sentence, such as `the provider can` or `the US government can order Acme to`. */
-function agentWords(judged: Judged, actor: Actor, proof: Step): string {
+function agentText(judged: Evaluation, actor: Actor, proof: Step): string {
   const members = allSteps(proof)
     .flatMap((step) => step.members)
     .filter((party) => actor.parties.includes(party));
   const name = nameOfActor(judged, actor);
   if (members.length === 0) return `${actor.kind === 'strangers' ? ANYBODY : name} can`;
   if (actor.kind === 'authority')
-    return `${name} can order ${memberWords(judged, members)}${assumedLawWords(judged, actor, members)} to`;
-  return `${['provider', 'strangers', 'thief'].includes(actor.kind) ? memberWords(judged, members) : name} can`;
+    return `${name} can order ${memberText(judged, members)}${assumedJurisdictionText(judged, actor, members)} to`;
+  return `${['provider', 'strangers', 'thief'].includes(actor.kind) ? memberText(judged, members) : name} can`;
 }
 
 /**
  * Returns a remark if the government can order these members only because their jurisdiction is not declared.
  */
-function assumedLawWords({ world }: Judged, government: Actor, members: readonly string[]): string {
-  const hasLaw = (member: string) => world.each('law').some(({ party }) => party === member);
-  return government.id === UNDECLARED_AUTHORITY || members.filter(canHaveLaw).every(hasLaw)
+function assumedJurisdictionText(
+  { world }: Evaluation,
+  government: Actor,
+  members: readonly string[],
+): string {
+  const hasJurisdiction = (member: string) => world.each('law').some(({ party }) => party === member);
+  return government.id === UNDECLARED_AUTHORITY || members.filter(canHaveJurisdiction).every(hasJurisdiction)
     ? ''
     : ' (jurisdiction not declared)';
 }
 
-const memberWords = (judged: Judged, members: readonly string[]): string =>
+const memberText = (judged: Evaluation, members: readonly string[]): string =>
   namesOf([...new Set(members.map((party) => memberName(judged, party)))], MAX_NAMES);
 
 function reasonForNo(standing: Standing, name: string): string {
@@ -94,7 +98,7 @@ function reasonForNo(standing: Standing, name: string): string {
   const suppliers = actor.parties.filter((party) => groupOfParty(judged, party) === 'provider');
   if (actor.kind === 'authority')
     return hasCiphertext(standing)
-      ? `${name} can order ${memberWords(judged, suppliers)}, but gets only encrypted data.`
+      ? `${name} can order ${memberText(judged, suppliers)}, but gets only encrypted data.`
       : `${name} can order no one who has the key or can use it.`;
   if (hasCiphertext(standing)) return `${name} has only encrypted data, and never gets the key.`;
   const needsBackup = actor.kind === 'thief-of-backup' || actor.kind === 'backup-provider';
@@ -107,11 +111,11 @@ function reasonForDoubt({ judged, actor }: Standing, calls: readonly AccessPath[
   // A tenant cannot see to which account the users and roles in its policies belong.
   const hidden = calls.find(({ origin }) => origin === HIDDEN_ACCOUNT)?.steps[0]?.from;
   if (hidden !== undefined && actor.kind === 'other-account' && actor.id !== ANYBODY)
-    return `Your policies grant access to ${hidden}. Only the operator’s report can say whether that includes ${partyWords(actor.id)}.`;
+    return `Your policies grant access to ${hidden}. Only the operator’s report can say whether that includes ${partyText(actor.id)}.`;
   const { party = ANYBODY, because = 'may have the key' } = doubtOf(judged, actor.parties) ?? {};
   const name = nameOfActor(judged, actor);
   if (party === ANYBODY) return `${capitalize(name)} ${because}.`;
-  const member = memberWords(judged, [party]);
+  const member = memberText(judged, [party]);
   return actor.kind === 'authority'
     ? `${capitalize(name)} can order ${member}, who ${because}.`
     : `${capitalize(member)} ${because}.`;
@@ -136,7 +140,7 @@ export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Noti
   if (level === 'only-through')
     return {
       noticed:
-        seenBy === 'nobody' && whomWords(standing) !== 'you' ? 'If they helped, you would not notice.' : '',
+        seenBy === 'nobody' && whomText(standing) !== 'you' ? 'If they helped, you would not notice.' : '',
     };
   const proof = isYes(level) ? pathOf(standing)?.step : undefined;
   if (proof === undefined) return { noticed: '' };

@@ -15,7 +15,7 @@ import type { DeclarationsEntry } from '../../platform/audit/views/declarations.
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Disk } from '../../services/ec2/index.ts';
 import type { DeclaredSince } from '../records/declarations.ts';
-import type { AccessPath, Cuts } from './callers/access-path.ts';
+import type { AccessPath, RemovedPermits } from './callers/access-path.ts';
 import type { Callers } from './callers/callers.ts';
 import { EVERY_CREDENTIAL } from './callers/key-use.ts';
 import type { Reach } from './callers/reach.ts';
@@ -32,7 +32,7 @@ import type { ClusterWithMaterial } from './hsms/hsm.ts';
 import type { UnreachableClusters } from './hsms/hsm-facts.ts';
 import { type CustodianContext, withCustodians } from './parties/custodians.ts';
 import type { AccessPeriod } from './parties/exposures.ts';
-import { withSetUp } from './parties/ownership.ts';
+import { applyDeployment } from './parties/ownership.ts';
 import type { Question } from './question.ts';
 import type { TheftParts } from './secrets/stolen.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
@@ -147,7 +147,7 @@ export class Collector {
    * @param cuts Permissions to treat as removed.
    * @param ofCopies Returns the facts that follow from copies of the subject's data.
    */
-  async collect(asked: Question, cuts: Cuts = [], ofCopies?: FactsOfCopies): Promise<Collected> {
+  async collect(asked: Question, cuts: RemovedPermits = [], ofCopies?: FactsOfCopies): Promise<Collected> {
     // 1. Find every key, place and cluster that has had the subject's material or content.
     const context = await findContext(this.#sources, this.#common, asked, cuts);
     // 2. Gather the facts about machines, secrets, callers, backups and HSMs.
@@ -172,7 +172,7 @@ async function applySetUp(
 ): Promise<readonly Fact[]> {
   const { related, tenants, callers } = context;
   const withCopies = withNewParties(facts, (await ofCopies?.(related)) ?? []);
-  const applied = withSetUp(withCopies, context, { tenants, accounts: accountsOf(context) });
+  const applied = applyDeployment(withCopies, context, { tenants, accounts: accountsOf(context) });
   return distinctFacts([...applied, ...callers.untiedFacts(applied)]);
 }
 

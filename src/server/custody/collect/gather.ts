@@ -57,7 +57,7 @@ export async function gatherFacts(context: SubjectContext): Promise<readonly Fac
     ...('object' in subject ? objectFacts(subject.object, materials) : []),
     ...copyFacts(subject, materials, copies),
     ...dataKeyFacts(context.keyOutputs),
-    ...callers.keeperFacts([...owners.map(({ id }) => id), ...others]),
+    ...callers.credentialHolderFacts([...owners.map(({ id }) => id), ...others]),
     ...(await callers.receivedFacts(related, others)),
   ];
 }

@@ -7,7 +7,7 @@ import type { AccountId } from '../../../base/ids.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import { ANY_ACCOUNT, XKS_PROVIDER } from '../../../custody/names.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
-import type { Cuts } from './callers/access-path.ts';
+import type { RemovedPermits } from './callers/access-path.ts';
 import type { Callers } from './callers/callers.ts';
 import { isUsable, useFacts } from './callers/key-use.ts';
 import type { Common } from './common.ts';
@@ -22,7 +22,7 @@ import {
 } from './copies/copies.ts';
 import { findRelated } from './copies/related.ts';
 import { type ClusterWithMaterial, mayHaveUnknownExports } from './hsms/hsm.ts';
-import { withDeclaredKeepers } from './hsms/hsm-quorum.ts';
+import { withDeclaredHolders } from './hsms/hsm-quorum.ts';
 import type { MachineContext } from './machines/kinds.ts';
 import type { Question } from './question.ts';
 import type { AccountCredentials } from './secrets/credentials.ts';
@@ -55,7 +55,7 @@ export async function findContext(
   sources: Sources,
   common: Common,
   asked: Question,
-  cuts: Cuts,
+  cuts: RemovedPermits,
 ): Promise<SubjectContext> {
   const { callers, people, domainKeys, backups } = common;
   const related = await findRelated(sources, common, asked);
@@ -148,7 +148,7 @@ async function findHoldings({ hsm, rows }: Sources, { people }: Common, keys: re
           hsmExports.set(name.lineage, arrivedIn(keys, await hsmExportsOf(rows, owner, name.lineage)));
           if (clusters !== undefined) known.add(name.lineage);
         }
-        for (const cluster of withDeclaredKeepers(clusters ?? [], people))
+        for (const cluster of withDeclaredHolders(clusters ?? [], people))
           (cluster.hasNoCopy ? formerHoldings : holdings).push({ key, material, cluster });
       }
   return { holdings, formerHoldings, known, hsmExports };

@@ -5,8 +5,8 @@
 
 import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { type Html, html } from '../../../custody/html.ts';
-import { rowSpanOf, wayGroups } from '../../../custody/levels.ts';
-import { setUpWords } from '../../../custody/set-up-text.ts';
+import { optionGroups, rowSpanOf } from '../../../custody/levels.ts';
+import { setUpText } from '../../../custody/set-up-text.ts';
 import type { SubjectReport } from '../model/report.ts';
 import { findingsOf } from '../report/findings.ts';
 import {
@@ -28,13 +28,13 @@ export function comparison(found: CompareEncryptionResponse): Html {
       const span = rowSpanOf(Ways, row, column);
       return span === 0 ? [] : ratingCell({ level: Level, answer: Answer, how: How }, '', span);
     });
-    const group = wayGroups[Id];
+    const group = optionGroups[Id];
     const heading = group
       ? html`<tr><td colspan="${Parties.length + 1}"><b>${group.title}.</b> ${group.note}</td></tr>\n`
       : '';
     return html`${heading}<tr><th scope="row">${Name}<br><span class="soft">${About}</span></th>${cells}</tr>\n`;
   });
-  return html`<p>For a new key of account ${Account}. ${setUpWords(SetUp)}</p><div class="wide"><table><thead><tr><th scope="col">Encryption option</th>${Parties.map(({ Name, Role }) => html`<th scope="col">${Name}<br><span class="note">${Role}</span></th>`)}</tr></thead><tbody>
+  return html`<p>For a new key of account ${Account}. ${setUpText(SetUp)}</p><div class="wide"><table><thead><tr><th scope="col">Encryption option</th>${Parties.map(({ Name, Role }) => html`<th scope="col">${Name}<br><span class="note">${Role}</span></th>`)}</tr></thead><tbody>
 ${rows}</tbody></table></div><p>${Conclusion}</p><p class="soft">${Supposed.join(' ')}</p>`;
 }
 

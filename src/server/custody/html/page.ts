@@ -7,22 +7,22 @@ import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../bas
 import { parseStep } from '../../../base/text/next-step.ts';
 import { type Html, html } from '../../../custody/html.ts';
 import { answerParagraphs } from '../../../custody/levels.ts';
-import { topicWords } from '../model/assumptions.ts';
+import { topicText } from '../model/assumptions.ts';
 import type { Report } from '../model/report.ts';
 import { crosswalk } from '../report/common-claims.ts';
 import { findingsOf } from '../report/findings.ts';
 import { legend, notices, receivers, validity } from '../report/footer.ts';
-import { groupAlike } from '../report/overview.ts';
+import { groupIdentical } from '../report/overview.ts';
 import {
   arrangementLabel,
-  assumedWords,
-  before,
+  assumedText,
+  formerDeclarationLines,
   HOW_TO_DECLARE,
   shortName,
-  supposition,
+  simulation,
   UNDECLARED,
 } from '../report/text.ts';
-import { declarationWords, nameWords } from '../text/declarations.ts';
+import { declarationText, nameText } from '../text/declarations.ts';
 import { theftSummary } from '../theft/text.ts';
 import { comparison, overview } from './overview.ts';
 import { pathPictures } from './picture.ts';
@@ -44,7 +44,7 @@ export function reportPage(report: Report, { ways, answer }: PageExtras = {}): s
   const [only, ...others] = subjects;
   const what = only === undefined || others.length > 0 || ways ? 'your data' : shortName(only);
   const title = `Who can read ${what} without your cooperation${report.stopped ? ', once the server is stopped' : ''}?`;
-  const sections = groupAlike(subjects);
+  const sections = groupIdentical(subjects);
   const idOf = (subject: (typeof subjects)[number]) =>
     `subject-${sections.findIndex((each) => each.includes(subject)) + 1}`;
   const page = html`<!doctype html>
@@ -52,7 +52,7 @@ export function reportPage(report: Report, { ways, answer }: PageExtras = {}): s
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <meta name="referrer" content="no-referrer"><title>${title} ${host}, ${validAt.time}</title><style>${style}</style></head>
 <body><header><h1>${title}</h1><p class="soft">${host}, ${dateOf(validAt.time)}. Confidential.</p>
-${[...report.warnings, ...(report.theft ? [theftSummary(report.theft)] : [])].map((warning) => html`<p class="warning">${warning}</p>\n`)}${supposition(report).map((line) => html`<p>${line}</p>`)}</header>
+${[...report.warnings, ...(report.theft ? [theftSummary(report.theft)] : [])].map((warning) => html`<p class="warning">${warning}</p>\n`)}${simulation(report).map((line) => html`<p>${line}</p>`)}</header>
 <main>
 ${ways ? comparison(ways) : ''}
 ${answer ? answerSection(answer) : ''}
@@ -82,12 +82,12 @@ ${folded(
   'Declared facts and assumptions',
   html`${list(
     'Declared',
-    declared.map(({ fact, by, at }) => `${declarationWords(fact)}, by ${by}, ${at}`),
-  )}${list('Former declarations', before(report, declarationWords))}${undeclaredTable(report)}`,
+    declared.map(({ fact, by, at }) => `${declarationText(fact)}, by ${by}, ${at}`),
+  )}${list('Former declarations', formerDeclarationLines(report, declarationText))}${undeclaredTable(report)}`,
 )}
 ${receivers(report).length === 0 ? html`` : folded('Who received plaintext or data keys', list('Principals', receivers(report)))}
 </section></main><footer>
-${assumedWords(report).map((line) => html`<p>${line}</p>`)}
+${assumedText(report).map((line) => html`<p>${line}</p>`)}
 ${notices.map((notice) => html`<p class="soft">${notice}</p>\n`)}
 <p class="soft">${validity(report)}</p></footer></body></html>
 `;
@@ -122,7 +122,7 @@ const dateOf = (time: string): string => `${time.slice(0, 10)} ${time.slice(11, 
 function undeclaredTable({ unknown }: Report): Html {
   if (unknown.length === 0) return html``;
   return html`<h3>${UNDECLARED}</h3><p class="soft">${HOW_TO_DECLARE}</p><table class="stacked"><thead><tr><th scope="col">Not declared</th><th scope="col">Assumed</th><th scope="col">Declare</th></tr></thead><tbody>
-${unknown.map(({ about, assumed, names, declare }) => html`<tr><th scope="row">${topicWords(about)}<br><span class="soft">${names.map(nameWords).join(', ')}</span></th><td data-label="assumed">${assumed}</td><td data-label="declare"><code>${declare}</code></td></tr>\n`)}
+${unknown.map(({ about, assumed, names, declare }) => html`<tr><th scope="row">${topicText(about)}<br><span class="soft">${names.map(nameText).join(', ')}</span></th><td data-label="assumed">${assumed}</td><td data-label="declare"><code>${declare}</code></td></tr>\n`)}
 </tbody></table>`;
 }
 

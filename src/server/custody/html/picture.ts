@@ -7,18 +7,18 @@ import type { Step } from '../../../base/aws/shapes/lockholm.ts';
 import { type Html, html } from '../../../custody/html.ts';
 import { compareLevels } from '../../../custody/levels.ts';
 import type { SubjectReport } from '../model/report.ts';
-import { Ladder, pathOf } from '../rate/level-rater.ts';
+import { LevelRater, pathOf } from '../rate/level-rater.ts';
 import { mainParties, nameOfActor } from '../rate/main-parties.ts';
-import { capitalize, joinWords, partyWords } from '../text/party-names.ts';
+import { capitalize, joinWords, partyText } from '../text/party-names.ts';
 import { pathSteps } from '../text/proof-steps.ts';
 
 /**
  * Returns one picture for each different path of the main parties, the easiest first. `what` labels the data.
  */
 export function pathPictures(subject: SubjectReport, at: string, what: string): readonly Html[] {
-  const ladder = new Ladder({ facts: { at, facts: subject.facts } }, subject.judged);
-  const found = mainParties(ladder.judged).flatMap((actor) => {
-    const standing = ladder.own(ladder.withoutYours(actor));
+  const levelRater = new LevelRater({ facts: { at, facts: subject.facts } }, subject.judged);
+  const found = mainParties(levelRater.judged).flatMap((actor) => {
+    const standing = levelRater.own(levelRater.withoutYours(actor));
     const { level } = standing;
     const path = level === 'no' || level === 'not-known' ? undefined : pathOf(standing);
     return path ? [{ actor, level, others: path.others, steps: pathSteps(path.step, subject.paths) }] : [];
@@ -29,8 +29,8 @@ export function pathPictures(subject: SubjectReport, at: string, what: string): 
   const alike = Map.groupBy(found, ({ others, steps }) => JSON.stringify([others, steps]));
   return [...alike.values()].flatMap((same) =>
     same.slice(0, 1).map(({ level, others, steps }) => {
-      const who = capitalize(joinWords(same.map(({ actor }) => nameOfActor(ladder.judged, actor))));
-      const help = others.length === 0 ? '' : `, with ${joinWords(others.map(partyWords))}`;
+      const who = capitalize(joinWords(same.map(({ actor }) => nameOfActor(levelRater.judged, actor))));
+      const help = others.length === 0 ? '' : `, with ${joinWords(others.map(partyText))}`;
       const end = (text: string) => html`<li class="end ${level}"><strong>${text}</strong></li>`;
       return html`<ol class="path">${end(who + help)}${steps.map(box)}${end(what)}</ol>\n`;
     }),

@@ -10,9 +10,9 @@ import type { Figure } from '../model/cost.ts';
 import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../model/report.ts';
 import { findingsOf } from '../report/findings.ts';
 import { askHint, COST_TITLE, shownAnswers } from '../report/overview.ts';
-import { aboutWords, exposureLines, origins, received, shortName, verdictWords } from '../report/text.ts';
-import { actorWords, capitalize, namesOf, partyWords } from '../text/party-names.ts';
-import { thing } from '../text/proof-steps.ts';
+import { aboutText, exposureLines, origins, received, shortName, verdictText } from '../report/text.ts';
+import { actorText, capitalize, namesOf, partyText } from '../text/party-names.ts';
+import { thingText } from '../text/proof-steps.ts';
 import { pathPictures } from './picture.ts';
 
 interface SectionOptions {
@@ -34,11 +34,11 @@ export function subjectSection(
   const [subject] = alike;
   if (subject === undefined) return html``;
   const more = [...(isAnswered ? [] : askHint(subject)), ...subject.notes];
-  const about = html`<p class="soft">${aboutWords(subject).join(', ')}</p>`;
+  const about = html`<p class="soft">${aboutText(subject).join(', ')}</p>`;
   const names = namesOf(alike.map(shortName));
   const [picture = '', ...pictures] = pathPictures(subject, at, names);
   const tags = new Set([
-    ...aboutWords(subject),
+    ...aboutText(subject),
     ...findingsOf([subject])
       .slice(0, 1)
       .map(({ title }) => title),
@@ -73,16 +73,16 @@ ${rows.map(questionsRow)}
 function questionsRow({ actor, cells }: RowReport): Html {
   const verdicts = questions.map(
     (each) =>
-      html`<td class="verdict ${levelOfVerdict(each, cells[each])}" data-label="${HEADS[each]}">${verdictWords(each, cells)}</td>`,
+      html`<td class="verdict ${levelOfVerdict(each, cells[each])}" data-label="${HEADS[each]}">${verdictText(each, cells)}</td>`,
   );
   const yours = actor.kind === 'authority' ? ', including legal orders to you' : '';
-  return html`<tr><th scope="row">${capitalize(actorWords(actor))}${yours}</th>${verdicts}</tr>\n`;
+  return html`<tr><th scope="row">${capitalize(actorText(actor))}${yours}</th>${verdicts}</tr>\n`;
 }
 
 function history(subject: SubjectReport): Html {
   const { name, account, aliases, lineage, cost, handedOut } = subject;
   return html`<p class="soft">${[name, `account ${account}`, ...aliases].join(' · ')}</p>
-${lineage.map((each) => material(each, exposureLines(subject, each.material, partyWords)))}
+${lineage.map((each) => material(each, exposureLines(subject, each.material, partyText)))}
 ${figureList(COST_TITLE, cost)}
 ${handedOut === undefined ? html`` : list('Handed out', [`${handedOut.ciphertexts} ciphertexts`, ...handedOut.received.map(received)])}`;
 }
@@ -91,8 +91,8 @@ ${handedOut === undefined ? html`` : list('Handed out', [`${handedOut.ciphertext
  * Returns a material's display name. Only the IDs of KMS materials are shown, because other IDs are internal
  * to the report.
  */
-const materialWords = (id: string): Html | string =>
-  /^[0-9a-f]{64}$/.test(id) ? html`Key material <code>${id}</code>` : capitalize(thing(id));
+const materialText = (id: string): Html | string =>
+  /^[0-9a-f]{64}$/.test(id) ? html`Key material <code>${id}</code>` : capitalize(thingText(id));
 
 const holderNames: Readonly<Record<string, string>> = {
   engine: 'the server’s process that holds the keys (unencrypted)',
@@ -100,13 +100,13 @@ const holderNames: Readonly<Record<string, string>> = {
   outside: 'somebody outside this server',
 };
 
-const holderWords = ({ place }: { readonly place: string }): string =>
+const holderText = ({ place }: { readonly place: string }): string =>
   holderNames[place] ?? place.replace(/^hsm:/, 'the HSMs of ');
 
 function material(lineage: LineageReport, exposed: readonly string[]): Html {
   const { material: id, events, inBackups, outlivedByBackup, sameAs, objects } = lineage;
-  return html`<h3>${materialWords(id)}</h3><ul>
-${events.map(({ event, time, entry, holders }) => html`<li>${event} ${time}, audit log entry <code>${entry}</code>; held by ${holders.map(holderWords).join(', ') || 'nobody on record'}</li>\n`)}
+  return html`<h3>${materialText(id)}</h3><ul>
+${events.map(({ event, time, entry, holders }) => html`<li>${event} ${time}, audit log entry <code>${entry}</code>; held by ${holders.map(holderText).join(', ') || 'nobody on record'}</li>\n`)}
 ${origins(lineage).map((origin) => html`<li>${origin}</li>\n`)}
 ${exposed.map((those) => html`<li>Could have taken a copy: ${those}</li>\n`)}
 ${inBackups.length === 0 ? html`` : html`<li>In backups ${inBackups.join(', ')}${outlivedByBackup ? html`, <strong>although it is destroyed</strong>` : ''}</li>`}

@@ -7,9 +7,9 @@ import { quoteForShell } from '../../../base/text/printable.ts';
 import { OPERATORS_HOST, withDefaults } from '../../../custody/defaults.ts';
 import type { Fact, Facts } from '../../../custody/facts.ts';
 import { factsOfKind, partyKinds } from '../../../custody/facts.ts';
-import { credentialName, FRONT, issuerParty, SLOT_HOLDERS } from '../../../custody/names.ts';
+import { API_PROCESS, credentialName, issuerParty, SLOT_HOLDERS } from '../../../custody/names.ts';
 import { SERVER_ROLES } from '../collect/parties/people.ts';
-import { canHaveLaw, undeclaredIssuers } from '../collect/parties/placeholders.ts';
+import { canHaveJurisdiction, undeclaredIssuers } from '../collect/parties/placeholders.ts';
 import { tenantKinds } from '../text/party-names.ts';
 
 export interface Assumption {
@@ -36,7 +36,7 @@ const displayedTopics = new Map([
 ]);
 
 /** Returns the displayed text for an `about`, whose value identifies the topic in saved reports. */
-export const topicWords = (about: string): string => displayedTopics.get(about) ?? about;
+export const topicText = (about: string): string => displayedTopics.get(about) ?? about;
 
 /** Whether a report had to assume the hosting provider of `host`, because none is declared. */
 export const isHostingAssumed = (all: readonly Assumption[], host: string): boolean =>
@@ -64,7 +64,7 @@ export function missingOptions(all: readonly Assumption[]): readonly string[] {
 export const declareCommand = (...options: readonly string[]): string =>
   ['lockholm custody declare', ...options.map(quoteForShell)].join(' ');
 /** Returns the command that declares a party's jurisdiction. */
-export const declareLaw = (party: string): string => declareCommand('--law', `${party}=LAW`);
+export const declareJurisdiction = (party: string): string => declareCommand('--law', `${party}=LAW`);
 /** Returns the command that declares who runs an issuer. */
 export const declareIssuer = (issuer: string): string => declareCommand('--issuer', `https://${issuer}=NAME`);
 /** Returns the command that declares the only outside holder of a material. */
@@ -99,10 +99,10 @@ const topics: readonly Topic[] = [
     names: (facts) => {
       const known = new Set(factsOfKind(facts, 'law').map(({ party }) => party));
       return factsOfKind(facts, 'party').flatMap(({ party }) =>
-        known.has(party) || isThief(party) || !canHaveLaw(party) ? [] : [party],
+        known.has(party) || isThief(party) || !canHaveJurisdiction(party) ? [] : [party],
       );
     },
-    declare: declareLaw,
+    declare: declareJurisdiction,
   },
   {
     about: 'who is root on the machine',
@@ -169,7 +169,7 @@ const topics: readonly Topic[] = [
     about: 'who chooses the software that runs next',
     assumed: 'someone who needs no one’s consent',
     names: (facts) =>
-      assumedOf(facts, 'chooses').flatMap(({ process }) => (process === FRONT ? process : [])),
+      assumedOf(facts, 'chooses').flatMap(({ process }) => (process === API_PROCESS ? process : [])),
     declare: () => declareCommand('--releases', 'NAME'),
   },
   {

@@ -10,7 +10,7 @@ import { failsLimit, type Level, levels, parseLevel } from '../../../custody/lev
 import { SubjectError } from '../collect/found-subject.ts';
 import type { Rating, Report, SubjectReport } from '../model/report.ts';
 import { findActors } from './find-actors.ts';
-import { type Evidence, Ladder } from './level-rater.ts';
+import { type Evidence, LevelRater } from './level-rater.ts';
 import { sameActorIn } from './main-parties.ts';
 import { ratingOf } from './rating.ts';
 
@@ -82,8 +82,8 @@ const evidenceOf = ({ facts, factsInUse }: SubjectReport, at: string): Evidence 
 
 function rate(subject: SubjectReport, at: string, party: string): Rating | SubjectError {
   try {
-    const { ladder, actors } = findActors(evidenceOf(subject, at), subject.judged, party);
-    return worstRating(ladder, actors);
+    const { levelRater, actors } = findActors(evidenceOf(subject, at), subject.judged, party);
+    return worstRating(levelRater, actors);
   } catch (error) {
     if (error instanceof SubjectError) return error;
     throw error;
@@ -95,9 +95,9 @@ function rate(subject: SubjectReport, at: string, party: string): Rating | Subje
  * `any account`.
  */
 function rateAbsent(subject: SubjectReport, at: string): Rating {
-  const ladder = new Ladder(evidenceOf(subject, at), subject.judged);
-  return worstRating(ladder, [
-    sameActorIn(ladder.judged, { id: '', kind: '', parties: [], isOperators: false }),
+  const levelRater = new LevelRater(evidenceOf(subject, at), subject.judged);
+  return worstRating(levelRater, [
+    sameActorIn(levelRater.judged, { id: '', kind: '', parties: [], isOperators: false }),
   ]);
 }
 
@@ -105,10 +105,10 @@ function rateAbsent(subject: SubjectReport, at: string): Rating {
  * Returns the worst rating of the actors. "Not known" outranks "Yes, until revoked" here, because the party
  * may have the key as well.
  */
-function worstRating(ladder: Ladder, actors: readonly Actor[]): Rating {
-  const worst = ladder.placeWorst(actors).standing;
+function worstRating(levelRater: LevelRater, actors: readonly Actor[]): Rating {
+  const worst = levelRater.placeWorst(actors).standing;
   const doubt = actors
-    .flatMap((actor) => [ladder.place(actor), ladder.place(actor, 'M')])
+    .flatMap((actor) => [levelRater.place(actor), levelRater.place(actor, 'M')])
     .find(({ level }) => level === 'not-known');
   return ratingOf(worst.level === 'for-ever' ? worst : (doubt ?? worst));
 }

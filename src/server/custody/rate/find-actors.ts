@@ -6,23 +6,23 @@
  */
 
 import { nearest } from '../../../base/text/did-you-mean.ts';
-import { type Actor, actorsOf, governmentUnder, UNDECLARED_LAW } from '../../../custody/actors.ts';
+import { type Actor, actorsOf, governmentUnder, UNDECLARED_JURISDICTION } from '../../../custody/actors.ts';
 import { assumed, withBasis } from '../../../custody/basis.ts';
-import type { Judged, Subject } from '../../../custody/evaluate-facts.ts';
+import type { Evaluation, Subject } from '../../../custody/evaluate-facts.ts';
 import { type Fact, type Facts, type FactWithoutBasis, factsOfKind, TENANT } from '../../../custody/facts.ts';
-import { parseLaw, unknownLaw } from '../../../custody/jurisdictions.ts';
+import { parseJurisdiction, unknownJurisdiction } from '../../../custody/jurisdictions.ts';
 import { ANYBODY } from '../../../custody/names.ts';
-import { declaredLaws } from '../../../custody/rules/authority.ts';
+import { declaredJurisdictions } from '../../../custody/rules/authority.ts';
 import { SubjectError } from '../collect/found-subject.ts';
-import { actorWords, joinWords, OPERATOR_AS_ONE, partyNames, partyWords } from '../text/party-names.ts';
-import { type Evidence, Ladder, withFacts } from './level-rater.ts';
+import { actorText, joinWords, OPERATOR_AS_ONE, partyNames, partyText } from '../text/party-names.ts';
+import { type Evidence, LevelRater, withFacts } from './level-rater.ts';
 import { jointActor, jointGroups, mainParties } from './main-parties.ts';
 
-const UNDER_EVERY_LAW =
+const UNDER_EVERY_JURISDICTION =
   'Anyone with no declared jurisdiction is assumed to be subject to every jurisdiction.';
 
 export interface FoundActors {
-  readonly ladder: Ladder;
+  readonly levelRater: LevelRater;
   /** Has at least one entry, and several if the name is a kind that several parties share. */
   readonly actors: readonly Actor[];
   /** The facts that the question adds, such as a hosting company. */
@@ -35,36 +35,36 @@ export interface FoundActors {
  * Returns the actors that `who` names. If there are none, it throws a SubjectError that suggests valid names.
  */
 export function findActors(evidence: Evidence, subject: Subject, who: string): FoundActors {
-  const ladder = new Ladder(evidence, subject);
+  const levelRater = new LevelRater(evidence, subject);
   const name = normalizeName(who);
   const kinds = kindsCalled(name);
-  const found = actorsCalled(ladder.judged, name, kinds);
-  const supposed = supposition(
+  const found = actorsCalled(levelRater.judged, name, kinds);
+  const supposed = simulation(
     found.length === 0 ? kinds : found.map(({ kind }) => kind),
     found,
     evidence.facts,
   );
   if (supposed === undefined)
     return {
-      ladder,
+      levelRater,
       supposed: [],
-      ...(found.length > 0 ? { actors: found, notes: [] } : otherActors(ladder.judged, who)),
+      ...(found.length > 0 ? { actors: found, notes: [] } : otherActors(levelRater.judged, who)),
     };
   const more = withBasis(assumed('the question'), ...supposed.facts);
-  const supposedLadder = new Ladder(
+  const simulatedLevelRater = new LevelRater(
     withFacts(evidence, (facts) => [...facts, ...more]),
     subject,
   );
   const ids = [...found.map(({ id }) => id), ...supposed.parties];
-  const actors = actorsOf(supposedLadder.judged).filter(({ id }) => ids.includes(id));
-  return { ladder: supposedLadder, actors, supposed: more, notes: [supposed.note] };
+  const actors = actorsOf(simulatedLevelRater.judged).filter(({ id }) => ids.includes(id));
+  return { levelRater: simulatedLevelRater, actors, supposed: more, notes: [supposed.note] };
 }
 
 /**
  * Returns the parties with this name or, if there are none, those of these kinds. Governments are not among
  * them.
  */
-function actorsCalled(judged: Judged, name: string, kinds: readonly string[]): readonly Actor[] {
+function actorsCalled(judged: Evaluation, name: string, kinds: readonly string[]): readonly Actor[] {
   const all = [
     ...jointGroups.map((group) => jointActor(judged, group)),
     ...actorsOf(judged).filter(({ kind }) => kind !== 'authority'),
@@ -83,10 +83,10 @@ function isNameWithRole({ id, kind }: Actor, name: string): boolean {
 type Named = Pick<FoundActors, 'actors' | 'notes'>;
 
 /** Finds the actors that are not parties in the facts, such as governments and `anybody`. */
-function otherActors(judged: Judged, who: string): Named {
+function otherActors(judged: Evaluation, who: string): Named {
   const name = normalizeName(who);
   const kinds = kindsCalled(name);
-  const law = lawIn(name);
+  const law = jurisdictionIn(name);
   const all = actorsOf(judged);
   if (law !== undefined) return governments(judged, law);
   if (name === ANYBODY) return { actors: [outsider(ANYBODY)], notes: [] };
@@ -104,7 +104,7 @@ const outsider = (id: string): Actor => ({ id, kind: id, parties: [], isOperator
  * Returns the providers of the machines. If those are the administrators themselves, there is no hosting
  * company.
  */
-function declaredProviders({ world, parties }: Judged, all: readonly Actor[]): Named {
+function declaredProviders({ world, parties }: Evaluation, all: readonly Actor[]): Named {
   const others = world
     .each('provider')
     .filter(({ party }) => !['root', TENANT].includes(parties.kind(party)));
@@ -136,7 +136,7 @@ const kindsCalled = (name: string): readonly string[] =>
 export const isActorKind = (who: string): boolean => kindsCalled(normalizeName(who)).length > 0;
 
 const AUTHORITY = /^(?:authority|authorities|government|court|police|agency|state)$/;
-const lawForms = [
+const jurisdictionForms = [
   /^(?<noun>\w+) (?:under the law of|in the|of the|of) (?<law>.+)$/,
   /^(?<noun>\w+) under (?<law>.+?)(?: law)?$/,
   /^(?<noun>authority): ?(?<law>.+)$/,
@@ -147,10 +147,10 @@ const lawForms = [
  * Extracts the jurisdiction from a government's name: `us` from `us government`. Returns '' for any
  * government, and undefined for other names.
  */
-function lawIn(name: string): string | undefined {
-  for (const form of lawForms) {
+function jurisdictionIn(name: string): string | undefined {
+  for (const form of jurisdictionForms) {
     const { noun = '', law = '' } = form.exec(name)?.groups ?? {};
-    if (AUTHORITY.test(noun)) return law === 'any' ? '' : law === 'any other' ? UNDECLARED_LAW : law;
+    if (AUTHORITY.test(noun)) return law === 'any' ? '' : law === 'any other' ? UNDECLARED_JURISDICTION : law;
   }
   return undefined;
 }
@@ -159,15 +159,16 @@ function lawIn(name: string): string | undefined {
  * Returns the governments that were asked about. Throws SubjectError for an unknown jurisdiction, because a
  * misspelled one must not yield "No".
  */
-function governments(judged: Judged, asked: string): Named {
-  const law = asked === UNDECLARED_LAW ? asked : parseLaw(asked);
-  if (law === undefined && asked !== '') throw new SubjectError(unknownLaw(asked));
-  const laws = law === undefined ? [...declaredLaws(judged.world), UNDECLARED_LAW] : [law];
-  const notes = governmentUnder(judged, UNDECLARED_LAW).parties.length > 0 ? [UNDER_EVERY_LAW] : [];
+function governments(judged: Evaluation, asked: string): Named {
+  const law = asked === UNDECLARED_JURISDICTION ? asked : parseJurisdiction(asked);
+  if (law === undefined && asked !== '') throw new SubjectError(unknownJurisdiction(asked));
+  const laws = law === undefined ? [...declaredJurisdictions(judged.world), UNDECLARED_JURISDICTION] : [law];
+  const notes =
+    governmentUnder(judged, UNDECLARED_JURISDICTION).parties.length > 0 ? [UNDER_EVERY_JURISDICTION] : [];
   return { actors: laws.map((each) => governmentUnder(judged, each)), notes };
 }
 
-interface Supposition {
+interface Simulation {
   readonly parties: readonly string[];
   readonly facts: readonly FactWithoutBasis[];
   readonly note: string;
@@ -178,11 +179,11 @@ interface Supposition {
  * provider that is declared without its machine is linked to the machine too, because the answer would
  * otherwise be a false "No".
  */
-function supposition(
+function simulation(
   kinds: readonly string[],
   found: readonly Actor[],
   { facts }: Facts,
-): Supposition | undefined {
+): Simulation | undefined {
   const parties = (kind: string) => (found.length === 0 ? [kind] : found.map(({ id }) => id));
   const declared = (kind: string): readonly FactWithoutBasis[] =>
     found.length === 0 ? [{ fact: 'party', party: kind, kind, owner: kind }] : [];
@@ -216,12 +217,12 @@ function supposition(
 }
 
 function unknownActor(who: string, all: readonly Actor[]): SubjectError {
-  const names = [...new Set([...all.map(actorWords), partyWords('host-provider')])];
+  const names = [...new Set([...all.map(actorText), partyText('host-provider')])];
   // Short names get no suggestion, because changing two letters gives an unrelated name.
   // The documentation uses the short names of the groups, so a misspelling may be one of those.
   const known = [...jointGroups, ...names];
   const [near] = who.length < 4 ? [] : nearest(normalizeName(who), known.map(normalizeName));
-  const law = parseLaw(normalizeName(who));
+  const law = parseJurisdiction(normalizeName(who));
   const best = law
     ? `${law} government`
     : known.find((name) => normalizeName(name) === near)?.replace(/^(?:an?|the) /, '');

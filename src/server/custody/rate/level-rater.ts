@@ -20,7 +20,7 @@ import type { Way } from '../../../custody/answers.ts';
 import { cell } from '../../../custody/cell.ts';
 import { UNKNOWN_ROLE } from '../../../custody/defaults.ts';
 import {
-  type Judged,
+  type Evaluation,
   judge,
   type Question,
   questions,
@@ -71,7 +71,7 @@ export interface Standing {
    */
   readonly through?: 'order' | Resumption;
   /** The evaluation, the actor and the verdicts that the level is based on. They depend on `through`. */
-  readonly judged: Judged;
+  readonly judged: Evaluation;
   readonly actor: Actor;
   readonly cells: RowReport['cells'];
   /** The question that decides the level, and the time from which its verdict holds. */
@@ -84,13 +84,13 @@ export interface Standing {
 }
 
 /** Evaluates the facts about one subject, and returns the standing of any actor. */
-export class Ladder {
-  readonly judged: Judged;
+export class LevelRater {
+  readonly judged: Evaluation;
   readonly #verdicts: ReturnType<typeof verdictsOf>;
   readonly #factsInUse: Facts | undefined;
   readonly #resumedBy: Resumption;
   readonly #cells = new Map<string, RowReport['cells']>();
-  #inUse: Ladder | undefined;
+  #inUse: LevelRater | undefined;
 
   /** Evaluates the facts. Throws TooManyWays if they are too complex, and so may `place`. */
   constructor({ facts, factsInUse, resumedBy = 'reconnect' }: Evidence, subject: Subject) {
@@ -174,7 +174,7 @@ export class Ladder {
 
   #placeInUse(actor: Actor, only?: Question): Standing | undefined {
     if (this.#factsInUse === undefined) return undefined;
-    this.#inUse ??= new Ladder({ facts: this.#factsInUse }, this.judged.subject);
+    this.#inUse ??= new LevelRater({ facts: this.#factsInUse }, this.judged.subject);
     return this.#inUse.place(sameActorIn(this.#inUse.judged, actor), only);
   }
 }

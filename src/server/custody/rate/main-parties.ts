@@ -11,10 +11,10 @@ import {
   type Actor,
   actorsOf,
   governmentUnder,
-  lawOfGovernment,
-  UNDECLARED_LAW,
+  jurisdictionOfGovernment,
+  UNDECLARED_JURISDICTION,
 } from '../../../custody/actors.ts';
-import type { Judged } from '../../../custody/evaluate-facts.ts';
+import type { Evaluation } from '../../../custody/evaluate-facts.ts';
 import { OPERATOR, TENANT } from '../../../custody/facts.ts';
 import {
   ANYBODY,
@@ -24,9 +24,9 @@ import {
   SLOT_HOLDERS,
   XKS_PROVIDER,
 } from '../../../custody/names.ts';
-import { declaredLaws } from '../../../custody/rules/authority.ts';
+import { declaredJurisdictions } from '../../../custody/rules/authority.ts';
 import { UNKNOWN_PARTY } from '../../../custody/rules/unknown.ts';
-import { actorWords, partyWords, UNDECLARED_AUTHORITY } from '../text/party-names.ts';
+import { actorText, partyText, UNDECLARED_AUTHORITY } from '../text/party-names.ts';
 
 /**
  * The groups that are one actor each, whose ID is the group's name. Governments have one actor per
@@ -38,7 +38,7 @@ export type JointGroup = (typeof jointGroups)[number];
 const SUPPLIER = /-provider$|^(?:build|tls-endpoint)$/;
 
 export function groupOfParty(
-  { parties, world }: Pick<Judged, 'parties' | 'world'>,
+  { parties, world }: Pick<Evaluation, 'parties' | 'world'>,
   party: string,
 ): PartyGroup {
   const kind = parties.kind(party);
@@ -50,7 +50,7 @@ export function groupOfParty(
 }
 
 /** Returns all parties of a group as one actor, which may have no members. */
-export const jointActor = (judged: Judged, group: JointGroup): Actor => ({
+export const jointActor = (judged: Evaluation, group: JointGroup): Actor => ({
   id: group,
   kind: group,
   parties: judged.everybody.filter(
@@ -60,9 +60,9 @@ export const jointActor = (judged: Judged, group: JointGroup): Actor => ({
 });
 
 /** Returns the actors of the default view, in the order of its columns. */
-export function mainParties(judged: Judged): readonly Actor[] {
-  const laws = declaredLaws(judged.world);
-  const other = governmentUnder(judged, UNDECLARED_LAW);
+export function mainParties(judged: Evaluation): readonly Actor[] {
+  const laws = declaredJurisdictions(judged.world);
+  const other = governmentUnder(judged, UNDECLARED_JURISDICTION);
   // With fewer than two jurisdictions, always show "any other government", because readers look for that
   // answer.
   const hasOther =
@@ -89,7 +89,7 @@ export function mainParties(judged: Judged): readonly Actor[] {
  * Returns the callers of XKS proxies as actors of their own, unless the provider has no other member. They
  * never have the key, and the joint answer for the provider would hide that.
  */
-function xksCallers(judged: Judged): readonly Actor[] {
+function xksCallers(judged: Evaluation): readonly Actor[] {
   const hasCaller = judged.everybody.some((party) => judged.parties.kind(party) === XKS_PROVIDER);
   return hasCaller && jointActor(judged, 'provider').parties.length > 1
     ? actorsOf(judged).filter(({ kind }) => kind === XKS_PROVIDER)
@@ -97,8 +97,8 @@ function xksCallers(judged: Judged): readonly Actor[] {
 }
 
 /** Returns the corresponding actor in another evaluation, such as the one after a simulated change. */
-export function sameActorIn(judged: Judged, actor: Actor): Actor {
-  const law = lawOfGovernment(actor.id);
+export function sameActorIn(judged: Evaluation, actor: Actor): Actor {
+  const law = jurisdictionOfGovernment(actor.id);
   if (law !== undefined) return governmentUnder(judged, law);
   const group = jointGroups.find((each) => each === actor.kind);
   if (group !== undefined) return jointActor(judged, group);
@@ -107,44 +107,44 @@ export function sameActorIn(judged: Judged, actor: Actor): Actor {
   return actorsOf(judged).find(({ id }) => id === actor.id) ?? { ...actor, parties };
 }
 
-export function groupOfActor(judged: Judged, { id, kind, parties: [first] }: Actor): PartyGroup {
+export function groupOfActor(judged: Evaluation, { id, kind, parties: [first] }: Actor): PartyGroup {
   if (kind === 'authority') return 'government';
   const group = jointGroups.find((each) => each === kind);
   return group ?? (first === undefined || id === ANYBODY ? 'strangers' : groupOfParty(judged, first));
 }
 
-export const isProviderOrGovernment = (judged: Judged, actor: Actor): boolean =>
+export const isProviderOrGovernment = (judged: Evaluation, actor: Actor): boolean =>
   ['provider', 'government'].includes(groupOfActor(judged, actor));
 
 /** Returns the name of an actor within a sentence, such as `the US government`. */
-export function nameOfActor(judged: Judged, actor: Actor): string {
-  if (actor.id === UNDECLARED_AUTHORITY && declaredLaws(judged.world).length > 0)
+export function nameOfActor(judged: Evaluation, actor: Actor): string {
+  if (actor.id === UNDECLARED_AUTHORITY && declaredJurisdictions(judged.world).length > 0)
     return 'any other government';
   const [only, ...others] = actor.parties;
   return actor.kind === 'provider' && only !== undefined && others.length === 0
-    ? partyWords(only)
-    : partyWords(actor.id);
+    ? partyText(only)
+    : partyText(actor.id);
 }
 
 /**
  * Returns the name of a party within a sentence. The placeholders for the provider's people are shown as one
  * party.
  */
-export const memberName = (judged: Judged, party: string): string =>
-  partyWords(party) !== party &&
+export const memberName = (judged: Evaluation, party: string): string =>
+  partyText(party) !== party &&
   party !== XKS_PROVIDER &&
   party !== SLOT_HOLDERS &&
   party !== FORMER_AWS &&
   groupOfParty(judged, party) === 'provider'
     ? 'the provider'
-    : partyWords(party);
+    : partyText(party);
 
 /** Returns the name of an actor in a table. A declared party also gets its role. */
-export function labelOfActor(judged: Judged, actor: Actor): string {
+export function labelOfActor(judged: Evaluation, actor: Actor): string {
   if (actor.kind === 'authority') return nameOfActor(judged, actor).replace(/^the /, '');
   if (actor.id === actor.kind && actor.kind === 'intruder') return 'attacker with root';
   if (actor.id === actor.kind && actor.kind === 'thief') return 'stolen server';
-  return actor.kind === 'provider' ? nameOfActor(judged, actor) : actorWords(actor);
+  return actor.kind === 'provider' ? nameOfActor(judged, actor) : actorText(actor);
 }
 
 const jointRoles: Readonly<Record<JointGroup, string>> = {
@@ -155,7 +155,7 @@ const jointRoles: Readonly<Record<JointGroup, string>> = {
 };
 
 /** Returns the line below the name of a main party, or '' for other actors. */
-export function roleOfActor(judged: Judged, { kind, parties }: Actor): string {
+export function roleOfActor(judged: Evaluation, { kind, parties }: Actor): string {
   if (parties.length === 1 && parties.every((party) => judged.parties.kind(party) === XKS_PROVIDER))
     return kind === 'authority' ? 'can order the provider' : 'calls your XKS proxy';
   const isFormer = parties.every((party) =>

@@ -8,40 +8,42 @@ import { type Actor, actorsOf } from '../../../custody/actors.ts';
 import type { Way } from '../../../custody/answers.ts';
 import { coversAny } from '../../../custody/evaluate/coalition.ts';
 import { questions } from '../../../custody/evaluate-facts.ts';
-import { compareLevels, levelWords } from '../../../custody/levels.ts';
+import { compareLevels, levelText } from '../../../custody/levels.ts';
 import { isApprovable, KEY_HOST_KEY, OBJECT_BUCKET, UNENCRYPTED } from '../../../custody/names.ts';
 import { has } from '../../../custody/rules/clause.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
-import { capitalize, joinWords, namesOf, partyWords } from '../text/party-names.ts';
-import type { Ladder, Standing } from './level-rater.ts';
+import { capitalize, joinWords, namesOf, partyText } from '../text/party-names.ts';
+import type { LevelRater, Standing } from './level-rater.ts';
 import { groupOfActor, labelOfActor, mainParties, memberName, roleOfActor } from './main-parties.ts';
 
 export const ratingOf = (standing: Standing): Rating => ({
   level: standing.level,
-  answer: levelWords(standing.level, whomWords(standing)),
-  how: howWords(standing),
+  answer: levelText(standing.level, whomText(standing)),
+  how: howText(standing),
 });
 
-export const rateParty = (ladder: Ladder, actor: Actor, isMain: boolean): RatedParty => ({
+export const rateParty = (levelRater: LevelRater, actor: Actor, isMain: boolean): RatedParty => ({
   actor: actor.id,
-  name: capitalize(labelOfActor(ladder.judged, actor)),
-  role: isMain ? roleOfActor(ladder.judged, actor) : '',
-  group: groupOfActor(ladder.judged, actor),
+  name: capitalize(labelOfActor(levelRater.judged, actor)),
+  role: isMain ? roleOfActor(levelRater.judged, actor) : '',
+  group: groupOfActor(levelRater.judged, actor),
   isMain,
-  ...ratingOf(ladder.place(actor)),
+  ...ratingOf(levelRater.place(actor)),
 });
 
 /** Rates the main parties in their fixed order, and then all others, with the most access first. */
-export function rateEverybody(ladder: Ladder): readonly RatedParty[] {
-  const main = mainParties(ladder.judged);
-  const others = actorsOf(ladder.judged).filter(({ id }) => !main.some((actor) => actor.id === id));
+export function rateEverybody(levelRater: LevelRater): readonly RatedParty[] {
+  const main = mainParties(levelRater.judged);
+  const others = actorsOf(levelRater.judged).filter(({ id }) => !main.some((actor) => actor.id === id));
   return [
-    ...main.map((actor) => rateParty(ladder, actor, true)),
-    ...others.map((actor) => rateParty(ladder, actor, false)).sort((a, b) => compareLevels(a.level, b.level)),
+    ...main.map((actor) => rateParty(levelRater, actor, true)),
+    ...others
+      .map((actor) => rateParty(levelRater, actor, false))
+      .sort((a, b) => compareLevels(a.level, b.level)),
   ];
 }
 
-function howWords(standing: Standing): string {
+function howText(standing: Standing): string {
   const { level, through, by, judged, actor, ways } = standing;
   if (through !== undefined)
     return through === 'order' ? 'needs a legal order to you' : `when you ${through}`;
@@ -84,7 +86,7 @@ const MAX_WHOM_LENGTH = 48;
  * Returns whose help the actor needs, to follow "Only through". It is `you` only if every way needs the
  * owner.
  */
-export function whomWords(standing: Standing): string {
+export function whomText(standing: Standing): string {
   const { level, through, ways, judged, actor, isAlsoThroughYou } = standing;
   if (level !== 'only-through' || through !== undefined) return 'you';
   const isYours = groupOfActor(judged, actor) === 'yours';
@@ -111,7 +113,7 @@ function helpersOf({ judged, actor }: Standing, { needs, approvals }: Way): read
   // colleague.
   const isOutside = groupOfActor(judged, actor) !== 'provider';
   return needs.map(({ count: some, of }) => {
-    const names = new Set(of.map((party) => (isOutside ? memberName(judged, party) : partyWords(party))));
+    const names = new Set(of.map((party) => (isOutside ? memberName(judged, party) : partyText(party))));
     return names.size > 1 ? `${some} of ${namesOf([...names])}` : [...names].join();
   });
 }

@@ -6,7 +6,7 @@
  */
 
 import type { KdfPurpose } from '../../../base/crypto/kdf.ts';
-import { ENGINE, FRONT } from '../../../custody/names.ts';
+import { API_PROCESS, ENGINE } from '../../../custody/names.ts';
 import type { DomainSecret } from '../../../keys/engine/protocol/binding.ts';
 import type { RowSecret } from '../../platform/database/table.ts';
 
@@ -47,7 +47,7 @@ export const trackedSecrets = {
   },
   'store-credential': {
     openedBy: 'domain-key',
-    inMemoryOf: FRONT,
+    inMemoryOf: API_PROCESS,
     gives: 'the use of all keys of a custom key store',
     endedBy: 'disconnect the key store while the data is not needed',
   },

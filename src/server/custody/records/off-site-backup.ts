@@ -9,10 +9,10 @@
  * (`place` with `until`).
  */
 
-import { backupName, PULLED_COPY } from '../../../custody/names.ts';
+import { backupName, OFF_SITE_BACKUP } from '../../../custody/names.ts';
 import type { Declared, DeclaredSince } from './declarations.ts';
 
-export interface PulledCopy {
+export interface OffSiteBackup {
   /** The present holders, and the former ones who may still have a run. */
   readonly holders: readonly string[];
   /** No run has a state from before this time, in milliseconds since the epoch. Zero if that is unknown. */
@@ -24,7 +24,7 @@ export interface PulledCopy {
 /** Returns the fields of the facts of one kind that are about the off-site backup. */
 const fieldsOf = (facts: readonly Declared[], name: string): readonly Declared['about'][] =>
   facts
-    .filter(({ fact, about }) => fact === name && about.place === backupName(PULLED_COPY))
+    .filter(({ fact, about }) => fact === name && about.place === backupName(OFF_SITE_BACKUP))
     .map(({ about }) => about);
 
 /** Returns the parties that these facts name as holders of the off-site backup. */
@@ -35,7 +35,7 @@ export const holdersIn = (facts: readonly Declared[]): readonly string[] =>
  * Returns the state of the off-site backup, or undefined if no holder was ever declared. `history` is oldest
  * first.
  */
-export function findPulledCopy(history: readonly DeclaredSince[]): PulledCopy | undefined {
+export function findOffSiteBackup(history: readonly DeclaredSince[]): OffSiteBackup | undefined {
   const present = history.at(-1);
   if (present === undefined || history.every(({ facts }) => holdersIn(facts).length === 0)) return undefined;
   const timesIn = ({ facts }: DeclaredSince, name: string) =>

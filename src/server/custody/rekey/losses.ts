@@ -52,7 +52,7 @@ const CANDIDATES: readonly (readonly Change[])[] = [
   ['existing', 'inline'],
 ];
 
-interface Remedy {
+interface Remediation {
   readonly commands: readonly string[];
   readonly keyStatements: readonly object[];
 }
@@ -78,7 +78,7 @@ export class Losses {
   async find(nodes: readonly PrincipalNode[]) {
     const { bucket, from, to } = this.#move;
     const losses: AccessLoss[] = [];
-    const remedies: Remedy[] = [];
+    const remedies: Remediation[] = [];
     for (const node of nodes) {
       await yieldIfDue();
       const before = from.map((key) => this.#check.accessOf(node, { bucket, key }, false));
@@ -87,7 +87,7 @@ export class Losses {
       // Another account's own policies may name the old key too.
       const Uses = node.kind === 'account' ? [...new Set(before.flatMap(usesOf))] : lost;
       if (Uses.length === 0) continue;
-      const remedy = this.#remedyFor(node, before);
+      const remedy = this.#remediationFor(node, before);
       if (remedy !== undefined) remedies.push(remedy);
       const IsCertain = lost.some((use) => !usesOf(after).includes(use));
       losses.push({ Principal: node.name, Uses, IsCertain, Note: this.#noteOn(node, before, remedy) });
@@ -102,7 +102,7 @@ export class Losses {
     return pinned ? [this.#putBucketPolicy(pinned)] : [];
   }
 
-  #stepsOf(remedies: readonly Remedy[]): readonly string[] {
+  #stepsOf(remedies: readonly Remediation[]): readonly string[] {
     const { arn, gate } = this.#move.to;
     const statements = remedies.flatMap(({ keyStatements }) => keyStatements);
     const policy = addStatements(gate.policy ?? '', statements);
@@ -119,7 +119,7 @@ export class Losses {
     return sh`aws s3api put-bucket-policy --bucket ${this.#move.scope.bucket.id} --policy ${policy}`;
   }
 
-  #remedyFor(node: PrincipalNode, before: readonly Access[]): Remedy | undefined {
+  #remediationFor(node: PrincipalNode, before: readonly Access[]): Remediation | undefined {
     const { bucket, from, to } = this.#move;
     const isConditional = from.some((key) => this.#check.hasConditionalAllow(node, { bucket, key }));
     const isPossible: Readonly<Record<Change, boolean>> = {
@@ -178,7 +178,7 @@ export class Losses {
     };
   }
 
-  #noteOn({ kind }: PrincipalNode, before: readonly Access[], remedy: Remedy | undefined) {
+  #noteOn({ kind }: PrincipalNode, before: readonly Access[], remedy: Remediation | undefined) {
     const actions = [...new Set(before.flatMap(keyActionsOf))].join(' and ');
     if (kind === 'anonymous') return 'Unsigned requests can never use a KMS key.';
     if (remedy === undefined)

@@ -16,7 +16,7 @@ import type { FoundSubject } from '../collect/found-subject.ts';
 import { bucketKeyOf } from '../collect/secrets/bucket-keys.ts';
 import type { KeyHistory } from '../collect/secrets/key-history.ts';
 import type { ReporterParts } from '../model/parts.ts';
-import { Ladder } from '../rate/level-rater.ts';
+import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties, sameActorIn } from '../rate/main-parties.ts';
 import { rateParty, ratingOf } from '../rate/rating.ts';
 
@@ -38,14 +38,14 @@ export async function worseAnswers(
   to: KeyInUse,
 ): Promise<readonly WorseAnswer[]> {
   const collector = await Collector.open(sources);
-  const ladderOf = async (under: KeyInUse) => {
+  const levelRaterOf = async (under: KeyInUse) => {
     const found = bucketUnder(bucket, under, sources.now());
-    return new Ladder(await collectEvidence(sources, collector, found), found.subject);
+    return new LevelRater(await collectEvidence(sources, collector, found), found.subject);
   };
-  const after = await ladderOf(to);
+  const after = await levelRaterOf(to);
   const worse = new Map<string, WorseAnswer>();
   for (const old of from) {
-    const before = await ladderOf(old);
+    const before = await levelRaterOf(old);
     for (const actor of [...mainParties(after.judged), ...actorsOf(after.judged)]) {
       const now = rateParty(after, actor, false);
       const earlier = ratingOf(before.place(sameActorIn(before.judged, actor)));

@@ -4,7 +4,7 @@
  * equivalent facts form a group, which is evaluated only once.
  */
 
-import { type Actor, actorsOf, UNDECLARED_LAW } from '../../../custody/actors.ts';
+import { type Actor, actorsOf, UNDECLARED_JURISDICTION } from '../../../custody/actors.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import type { Subject } from '../../../custody/evaluate-facts.ts';
 import { factsOfKind } from '../../../custody/facts.ts';
@@ -17,12 +17,12 @@ import { clusterState, keyStateNow } from '../collect/callers/key-use.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import type { HsmFacts } from '../collect/hsms/hsm-facts.ts';
-import { canHaveLaw } from '../collect/parties/placeholders.ts';
+import { canHaveJurisdiction } from '../collect/parties/placeholders.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/secrets/key-history.ts';
-import { declareLaw } from '../model/assumptions.ts';
+import { declareJurisdiction } from '../model/assumptions.ts';
 import { type Figure, hsmCosts, hsmMonth, keyCosts, keyMonth } from '../model/cost.ts';
 import type { ArrangementName, LineageReport, SubjectReport } from '../model/report.ts';
-import { type Evidence, Ladder } from '../rate/level-rater.ts';
+import { type Evidence, LevelRater } from '../rate/level-rater.ts';
 import { rateEverybody } from '../rate/rating.ts';
 import { diskState } from '../subjects/disk-subjects.ts';
 import { exposuresOf } from './exposure.ts';
@@ -52,7 +52,7 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
     [...collected.facts.facts, ...(collected.factsInUse?.facts ?? [])],
     found.subject,
   );
-  const group = parts.groups.get(id) ?? judgedGroup(collected, found.subject);
+  const group = parts.groups.get(id) ?? evaluatedGroup(collected, found.subject);
   parts.groups.set(id, group);
   const exposed = exposuresOf(exposuresOfSubject(collected.facts, found.subject));
   const key = found.kind === 'key' ? found.keys[0] : undefined;
@@ -78,26 +78,26 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
   };
 }
 
-function judgedGroup(evidence: Evidence, judged: Subject): Group {
-  const ladder = new Ladder(evidence, judged);
-  const rows = actorsOf(ladder.judged).map((actor) => ({
+function evaluatedGroup(evidence: Evidence, judged: Subject): Group {
+  const levelRater = new LevelRater(evidence, judged);
+  const rows = actorsOf(levelRater.judged).map((actor) => ({
     actor: { id: actor.id, kind: actor.kind, parties: actor.parties },
-    cells: ladder.cellsOf(actor),
-    ...(actor.id === `authority:${UNDECLARED_LAW}` && actor.parties.some(canHaveLaw)
-      ? { hint: lawHint(actor) }
+    cells: levelRater.cellsOf(actor),
+    ...(actor.id === `authority:${UNDECLARED_JURISDICTION}` && actor.parties.some(canHaveJurisdiction)
+      ? { hint: jurisdictionHint(actor) }
       : {}),
   }));
   return {
     judged,
     facts: evidence.facts.facts,
     ...(evidence.factsInUse && { factsInUse: evidence.factsInUse.facts }),
-    answers: rateEverybody(ladder),
+    answers: rateEverybody(levelRater),
     rows: rows.sort((a, b) => compareLevels(levelOf(a.cells), levelOf(b.cells))),
   };
 }
 
-const lawHint = ({ parties }: Actor): string =>
-  `includes everyone with no declared jurisdiction. To get a more exact answer, declare it for each: ${declareLaw(parties.find(canHaveLaw) ?? '')}`;
+const jurisdictionHint = ({ parties }: Actor): string =>
+  `includes everyone with no declared jurisdiction. To get a more exact answer, declare it for each: ${declareJurisdiction(parties.find(canHaveJurisdiction) ?? '')}`;
 
 function arrangementOf({ name, record, materials }: KeyHistory): ArrangementName {
   const inHsm = materials.some((material) => material.inHsm !== undefined);

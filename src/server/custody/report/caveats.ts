@@ -21,7 +21,7 @@ import type { KeyHistory } from '../collect/secrets/key-history.ts';
 import { isImportersOnly } from '../collect/secrets/materials.ts';
 import type { Standing } from '../rate/level-rater.ts';
 import { isThroughKeyHost } from '../rate/rating.ts';
-import { wayNamed } from '../simulate/encryption-options.ts';
+import { optionNamed } from '../simulate/encryption-options.ts';
 import { newClusters } from '../simulate/what-if.ts';
 import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../text/key-host.ts';
 import { joinWords } from '../text/party-names.ts';
@@ -57,7 +57,7 @@ export const caveatsOf = (
   ...(level === 'for-now' && hasHardware(collected) ? [`${ASSUMES} ${HARDWARE_ASSUMPTION}.`] : []),
   ...(isSafe(level)
     ? [
-        ...(wayNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
+        ...(optionNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
         ...subjectCaveats(collected),
       ]
     : []),

@@ -4,7 +4,7 @@
  */
 
 import { toIsoTime } from '../../../custody/basis.ts';
-import { quorumInWords, type Rules } from '../../../verify/approvals/rules.ts';
+import { quorumText, type Rules } from '../../../verify/approvals/rules.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { isReviewOverdue, listActions, REVIEW_DAYS } from '../../platform/service/custodians/actions.ts';
 import { noticeTable } from '../../platform/service/custodians/notices.ts';
@@ -14,7 +14,7 @@ import { machinesOf } from '../collect/machines/nodes.ts';
 import { weakestQuorum } from '../collect/parties/custodians.ts';
 import type { People } from '../collect/parties/people.ts';
 import type { Machine, Sources } from '../collect/sources.ts';
-import { joinWords, partyWords } from '../text/party-names.ts';
+import { joinWords, partyText } from '../text/party-names.ts';
 import { noticeDelayDays } from './caveats.ts';
 
 const LISTED = 3;
@@ -94,21 +94,21 @@ function staffNotes(rules: Rules, people: People): readonly string[] {
   const unconfined = staff.filter((party) => people.serversUser.includes(party));
   return [
     ...(unconfined.length < staff.length
-      ? [`Staff who are confined to the command need ${coalitionWords(rules)}.`]
+      ? [`Staff who are confined to the command need ${coalitionText(rules)}.`]
       : []),
     ...listing(
       'The custodians do not bind staff who can act as the server’s user',
-      unconfined.map(partyWords),
+      unconfined.map(partyText),
     ),
   ];
 }
 
-function coalitionWords(rules: Rules): string {
+function coalitionText(rules: Rules): string {
   const { quorum, persons } = weakestQuorum(rules);
   const { length } = rules.people;
   return quorum.counsel === undefined && rules.people.every(({ roles }) => roles.includes('custodian'))
     ? `${persons} of ${length} custodians together`
-    : `${persons} of the ${length} people in the rules together: a requester and ${quorumInWords(quorum)}`;
+    : `${persons} of the ${length} people in the rules together: a requester and ${quorumText(quorum)}`;
 }
 
 function noticeNote(rules: Rules): string {

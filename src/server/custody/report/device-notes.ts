@@ -6,7 +6,7 @@
 
 import { isAssumed } from '../../../custody/basis.ts';
 import { factsOfKind } from '../../../custody/facts.ts';
-import { devicePinName, FRONT } from '../../../custody/names.ts';
+import { API_PROCESS, devicePinName } from '../../../custody/names.ts';
 import type { Collected } from '../collect/collector.ts';
 import { isInHardware } from '../collect/hsms/device.ts';
 import { declareCommand } from '../model/assumptions.ts';
@@ -35,7 +35,7 @@ export const undeclaredDevices = (collected: Collected) =>
  */
 export function declareHardware({ facts }: Collected, name: string, host: string | undefined): string {
   const isServer = factsOfKind(facts.facts, 'proc').some(
-    (fact) => fact.process === FRONT && fact.host === host,
+    (fact) => fact.process === API_PROCESS && fact.host === host,
   );
   return declareCommand(
     ...(isServer || host === undefined ? [] : ['--machine', host]),

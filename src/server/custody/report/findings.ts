@@ -20,7 +20,7 @@ import type { AccessPath } from '../collect/callers/access-path.ts';
 import { isFromFilesTogether } from '../collect/copies/colocated-files.ts';
 import { THIEF } from '../collect/machines/stolen-machine.ts';
 import { diskStates, type SubjectReport } from '../model/report.ts';
-import { joinWords, namesOf, partyWords } from '../text/party-names.ts';
+import { joinWords, namesOf, partyText } from '../text/party-names.ts';
 import { shortName } from './text.ts';
 
 export interface Finding {
@@ -53,7 +53,7 @@ const provider = (): string => 'provider';
 const outsider = ({ rows }: SubjectReport, start: string): string =>
   rows
     .map(({ actor }) => actor.id)
-    .filter((id) => start.startsWith(partyWords(id)))
+    .filter((id) => start.startsWith(partyText(id)))
     .reduce((a, b) => (b.length > a.length ? b : a), '') || ANYBODY;
 
 const BACKUP_THIEF = 'thief-of-backup';
@@ -176,7 +176,7 @@ const checks: readonly Check[] = [
     find: ({ facts }) =>
       factsOfKind(facts, 'unproven')
         .filter(({ cause }) => cause === MIGRATION_CAUSE)
-        .map(({ party }) => `${partyWords(party)} may have kept data or data keys of`),
+        .map(({ party }) => `${partyText(party)} may have kept data or data keys of`),
   },
   {
     title: 'Shared snapshot',
@@ -220,14 +220,14 @@ const readers = ({ rows }: SubjectReport): readonly string[] =>
 function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
   const { facts, account, paths } = subject;
   if (paths.some(isPublic)) return [];
-  const lawsOf = (party: string) =>
+  const jurisdictionsOf = (party: string) =>
     factsOfKind(facts, 'law').flatMap((fact) => (fact.party === party ? fact.law : []));
   const isTenant = (party: string) =>
     subject.rows.some(({ actor }) => actor.id === party && actor.kind === TENANT);
   const owner = factsOfKind(facts, 'keeper').find(
     ({ party, secret }) => secret === credentialName(account) && isTenant(party),
   )?.party;
-  const home = lawsOf(owner ?? TENANT);
+  const home = jurisdictionsOf(owner ?? TENANT);
   const named = paths.filter(({ origin }) => origin !== HIDDEN_ACCOUNT);
   return (named.length > 0 ? named : paths).flatMap((path) => {
     const { party } = path;
@@ -235,10 +235,10 @@ function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
     const row = subject.rows.find(({ actor }) => actor.id === party);
     if (subject.kind === 'hsm-key' && row && levelOf(row.cells) === 'no') return [];
     if (factsOfKind(facts, 'party').some((fact) => fact.party === party && fact.owner === TENANT)) return [];
-    const laws = lawsOf(party);
+    const laws = jurisdictionsOf(party);
     const isAbroad = laws.length === 0 || laws.some((law) => !home.includes(law));
     const under = laws.length === 0 ? 'whose jurisdiction is not known' : `under ${joinWords(laws)} law`;
-    return when(isAbroad === abroad, `${partyWords(party)}, ${under}, ${reads(path)}`);
+    return when(isAbroad === abroad, `${partyText(party)}, ${under}, ${reads(path)}`);
   });
 }
 

@@ -1,11 +1,11 @@
 /** The legend and closing notices of the custody report, shared by its HTML and terminal forms. */
-import { assumptions, levelStyles, levels, levelWords, terms } from '../../../custody/levels.ts';
+import { assumptions, levelStyles, levels, levelText, terms } from '../../../custody/levels.ts';
 import { witnessSentence } from '../model/checkpoint.ts';
 import type { Report } from '../model/report.ts';
 import { received } from './text.ts';
 
 export const legend = [
-  ...levels.map((level) => [levelWords(level), levelStyles[level].meaning] as const),
+  ...levels.map((level) => [levelText(level), levelStyles[level].meaning] as const),
   ...terms,
 ];
 

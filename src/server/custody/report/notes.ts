@@ -18,7 +18,7 @@ import {
   BEFORE_KEY_HOST,
   credentialName,
   KEY_HOST_KEY,
-  PULLED_COPY,
+  OFF_SITE_BACKUP,
   sseS3Name,
   XKS_PROVIDER,
 } from '../../../custody/names.ts';
@@ -277,7 +277,7 @@ function backupNotes(
   return groups
     .flatMap(({ backups }) => backups)
     .flatMap(({ id, kind, created, days, where, keepsVersions }): Note | readonly Note[] => {
-      if (id === PULLED_COPY) return pulledCopyNote(created);
+      if (id === OFF_SITE_BACKUP) return offSiteBackupNote(created);
       if (kind === 'unknown')
         return [
           `The server was restored to ${toIsoTime(created)}. Later calls and backups are not known, and keys that were destroyed later are back.`,
@@ -314,7 +314,7 @@ function backupNotes(
     });
 }
 
-const pulledCopyNote = (since: number): string =>
+const offSiteBackupNote = (since: number): string =>
   `The off-site backup may have every key and object since ${toIsoTime(since)}, also deleted ones: they are recoverable with the seal. The server cannot see its runs expire, so declare that with lockholm custody declare --pulled-since.`;
 
 /**

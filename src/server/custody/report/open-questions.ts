@@ -12,9 +12,9 @@
  */
 
 import { parseAccountId } from '../../../base/ids.ts';
-import { type Actor, lawOfGovernment } from '../../../custody/actors.ts';
+import { type Actor, jurisdictionOfGovernment } from '../../../custody/actors.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
-import type { Judged } from '../../../custody/evaluate-facts.ts';
+import type { Evaluation } from '../../../custody/evaluate-facts.ts';
 import { OPERATOR, TENANT } from '../../../custody/facts.ts';
 import { compareLevels, isSafe } from '../../../custody/levels.ts';
 import { ANY_ACCOUNT, ANYBODY, accountAliases, deviceName, OWNER, SEAL } from '../../../custody/names.ts';
@@ -24,13 +24,13 @@ import { type Answer, answerOf, withoutAdvice } from '../ask/ask.ts';
 import { collectEvidence } from '../ask/evidence.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
 import { Collector } from '../collect/collector.ts';
-import { canHaveLaw, undeclaredIssuers } from '../collect/parties/placeholders.ts';
-import { declareCommand, declareIssuer, declareLaw } from '../model/assumptions.ts';
+import { canHaveJurisdiction, undeclaredIssuers } from '../collect/parties/placeholders.ts';
+import { declareCommand, declareIssuer, declareJurisdiction } from '../model/assumptions.ts';
 import type { ReporterParts } from '../model/parts.ts';
-import { Ladder, type Standing, withFacts } from '../rate/level-rater.ts';
+import { LevelRater, type Standing, withFacts } from '../rate/level-rater.ts';
 import { isProviderOrGovernment, sameActorIn } from '../rate/main-parties.ts';
-import { wayNamed } from '../simulate/encryption-options.ts';
-import { partyWords } from '../text/party-names.ts';
+import { optionNamed } from '../simulate/encryption-options.ts';
+import { partyText } from '../text/party-names.ts';
 import { declareHardware, undeclaredDevices } from './device-notes.ts';
 import { ASSUMES } from './text.ts';
 
@@ -66,11 +66,11 @@ export async function adviseOrAsk(
   standing: Standing,
   calls: readonly AccessPath[],
 ): Promise<Answer & { readonly advice: Advice | undefined; readonly assumed: string | undefined }> {
-  const { level, ladder, audience } = request;
+  const { level, levelRater, audience } = request;
   const aboutIssuer = askAboutIssuer(request);
   const advice = aboutIssuer ? undefined : await advise(request);
   const answer = { ...answerOf(standing, calls, advice), ...aboutIssuer };
-  const restsOnSetUp = !isSafe(level) && isProviderOrGovernment(ladder.judged, actor);
+  const restsOnSetUp = !isSafe(level) && isProviderOrGovernment(levelRater.judged, actor);
   const assumed = restsOnSetUp ? setUpAssumption(audience.setUp) : undefined;
   if (aboutIssuer === undefined && advice === undefined && withoutAdvice(standing) === undefined) {
     const next = (await findOpenQuestion(request, false)) ?? answer.next;
@@ -110,7 +110,7 @@ function askAboutIssuer(request: AdviceRequest): Pick<Answer, 'next' | 'steps'> 
 async function findOpenQuestion(request: QuestionRequest, hasAdvice: boolean) {
   const { level, audience, people, found } = request;
   // If no jurisdiction is declared, the answer already says that it assumes the whole deployment.
-  const isWorthAsking = people.each('law').length > 0 && !audience.needsOperator && !wayNamed(found.name);
+  const isWorthAsking = people.each('law').length > 0 && !audience.needsOperator && !optionNamed(found.name);
   if (level === 'no' || (hasAdvice && !isWorthAsking)) return undefined;
   let needed = openQuestions(request).filter(({ isAboutParty }) => isAboutParty || !hasAdvice);
   if (!(await improves(request, needed))) return undefined;
@@ -136,11 +136,11 @@ async function improves(request: QuestionRequest, questions: readonly OpenQuesti
   const collector = await Collector.open(later, true, request.collector.callers.reach);
   const collected = await collectEvidence(later, collector, found);
   await request.pause();
-  const ladder = new Ladder(
+  const levelRater = new LevelRater(
     withFacts(collected, (facts) => [...facts, ...supposed]),
     found.subject,
   );
-  const { standing } = ladder.placeWorst(actors.map((actor) => sameActorIn(ladder.judged, actor)));
+  const { standing } = levelRater.placeWorst(actors.map((actor) => sameActorIn(levelRater.judged, actor)));
   return compareLevels(standing.level, level) > 0;
 }
 
@@ -150,32 +150,39 @@ async function improves(request: QuestionRequest, questions: readonly OpenQuesti
 const openQuestions = (request: QuestionRequest): readonly OpenQuestion[] => [
   ...aboutSafeguards(request),
   ...aboutOwnership(request),
-  ...aboutLaws(request),
+  ...aboutJurisdictions(request),
   ...aboutMachines(request),
   ...aboutAccounts(request),
 ];
 
 /** Returns a jurisdiction outside the government's reach: Antarctica, or else Bouvet Island. */
-const lawBeyond = (government: Actor): string => (lawOfGovernment(government.id) === 'AQ' ? 'BV' : 'AQ');
+const jurisdictionBeyond = (government: Actor): string =>
+  jurisdictionOfGovernment(government.id) === 'AQ' ? 'BV' : 'AQ';
 
-function aboutLaws({ actors, ladder: { judged }, people }: QuestionRequest): readonly OpenQuestion[] {
+function aboutJurisdictions({
+  actors,
+  levelRater: { judged },
+  people,
+}: QuestionRequest): readonly OpenQuestion[] {
   const government = actors.find(({ kind }) => kind === 'authority');
   if (government === undefined) return [];
-  const withLaw = new Set(judged.world.each('law').map(({ party }) => party));
-  const hasGroupLaw = (group: string) => people.each('law').some(({ party }) => party === group);
+  const withJurisdiction = new Set(judged.world.each('law').map(({ party }) => party));
+  const hasGroupJurisdiction = (group: string) => people.each('law').some(({ party }) => party === group);
   // One declaration covers a whole group. The hosting company is declared with its machine.
   const groupOf = (party: string) => {
     const isOperators = people.worksForOperator(party) || judged.parties.kind(party) === 'approver';
-    if (isOperators && !hasGroupLaw(OPERATOR)) return OPERATOR;
-    return judged.parties.owner(party) === TENANT && !hasGroupLaw(OWNER) && !isOperators ? OWNER : party;
+    if (isOperators && !hasGroupJurisdiction(OPERATOR)) return OPERATOR;
+    return judged.parties.owner(party) === TENANT && !hasGroupJurisdiction(OWNER) && !isOperators
+      ? OWNER
+      : party;
   };
   const lawless = government.parties.filter(
-    (party) => !withLaw.has(party) && canHaveLaw(party) && party !== 'host-provider',
+    (party) => !withJurisdiction.has(party) && canHaveJurisdiction(party) && party !== 'host-provider',
   );
   return [...new Set(lawless.map(groupOf))].map((party) => ({
-    assumption: `every jurisdiction applies to ${party === OWNER ? 'you' : party === OPERATOR ? 'the operator' : partyWords(party)}`,
-    command: party === OPERATOR ? declareCommand('--law', 'LAW') : declareLaw(party),
-    favourable: [{ fact: 'law', party, law: lawBeyond(government) }],
+    assumption: `every jurisdiction applies to ${party === OWNER ? 'you' : party === OPERATOR ? 'the operator' : partyText(party)}`,
+    command: party === OPERATOR ? declareCommand('--law', 'LAW') : declareJurisdiction(party),
+    favourable: [{ fact: 'law', party, law: jurisdictionBeyond(government) }],
     isAboutParty: true,
   }));
 }
@@ -183,12 +190,12 @@ function aboutLaws({ actors, ladder: { judged }, people }: QuestionRequest): rea
 /**
  * Returns the machines whose hosting company is only assumed, or would be once a jurisdiction is declared.
  */
-const undeclaredHosts = ({ world }: Judged): readonly string[] =>
+const undeclaredHosts = ({ world }: Evaluation): readonly string[] =>
   [...new Set(world.each('proc').flatMap(({ host }) => host ?? []))].filter(
     (host) => !world.each('provider').some((fact) => fact.host === host && fact.basis.basis !== 'assumed'),
   );
 
-function aboutMachines({ ladder: { judged }, people }: QuestionRequest): readonly OpenQuestion[] {
+function aboutMachines({ levelRater: { judged }, people }: QuestionRequest): readonly OpenQuestion[] {
   return undeclaredHosts(judged).map((host) => {
     const roots = people.each('root').flatMap((fact) => (fact.host === host ? fact.party : []));
     return {
@@ -220,21 +227,28 @@ const aboutOwnership = (request: QuestionRequest): readonly OpenQuestion[] =>
  * skipped, because their owner is known.
  */
 function aboutAccounts(request: QuestionRequest): readonly OpenQuestion[] {
-  const { audience, actors, collector, ladder } = request;
+  const { audience, actors, collector, levelRater } = request;
   if (audience.setUp.RunBy !== 'you') return [];
   const parties = new Set(actors.flatMap((actor) => actor.parties));
   return collector.callers.reach.registered
     .filter((origin) => parseAccountId(origin) !== undefined)
     .filter((id) =>
-      accountAliases(id).some((name) => parties.has(name) && ladder.judged.parties.owner(name) !== TENANT),
+      accountAliases(id).some(
+        (name) => parties.has(name) && levelRater.judged.parties.owner(name) !== TENANT,
+      ),
     )
     .filter((id) => !request.people.named.includes(collector.callers.partyOf(id)))
     .map((id) => ({ ...ownAccountQuestion(request, id, `account ${id} is not yours`), isAboutParty: true }));
 }
 
 /** Returns the questions about protections that the server cannot see. */
-function aboutSafeguards({ people, collected, machine, ladder }: QuestionRequest): readonly OpenQuestion[] {
-  const { world } = ladder.judged;
+function aboutSafeguards({
+  people,
+  collected,
+  machine,
+  levelRater,
+}: QuestionRequest): readonly OpenQuestion[] {
+  const { world } = levelRater.judged;
   const ask = (assumption: string, option: readonly string[], ...favourable: readonly Item[]) => ({
     assumption,
     command: declareCommand(...option),

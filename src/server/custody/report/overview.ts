@@ -8,7 +8,7 @@ import { partyGroupValues } from '../../../base/aws/shapes/lockholm.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { compareLevels, isSafe, worstLevel } from '../../../custody/levels.ts';
 import type { RatedParty, Report, SubjectReport } from '../model/report.ts';
-import { arrangementWords } from './text.ts';
+import { arrangementText } from './text.ts';
 
 export const COST_HEAD = 'Monthly cost on AWS';
 export const COST_TITLE = 'What AWS would charge (Lockholm charges nothing)';
@@ -35,7 +35,7 @@ export function overviewOf(subjects: readonly SubjectReport[]): Overview {
     .sort((a, b) => partyGroupValues.indexOf(a.group) - partyGroupValues.indexOf(b.group));
   const columns = new Map(main.map(({ actor, name }) => [actor, name]));
   const shared = (subject: SubjectReport) => ({
-    arrangement: arrangementWords(subject),
+    arrangement: arrangementText(subject),
     answers: [...columns.keys()].map((id) => subject.answers.find(({ actor }) => actor === id)),
   });
   const alike = Map.groupBy(subjects, (subject) => JSON.stringify(shared(subject)));
@@ -53,7 +53,7 @@ export const shownAnswers = ({ answers }: SubjectReport): readonly RatedParty[] 
   answers.filter(({ isMain, group, level }) => isMain || (group === 'strangers' && level !== 'no'));
 
 /** Says in one line who can read a subject, with the worst answer first. */
-export function summaryWords({ answers }: SubjectReport): string {
+export function summaryText({ answers }: SubjectReport): string {
   const open = answers
     .filter(({ isMain, level }) => isMain && level !== 'no')
     .toSorted((a, b) => compareLevels(a.level, b.level));
@@ -113,7 +113,7 @@ export const costSentence = (subjects: readonly SubjectReport[]): string =>
   `On AWS these keys and HSMs would cost ${monthlyCost(subjects)} a month, without requests and storage.`;
 
 /** Groups subjects that differ only in name and history, so that 10,000 keys need only a few sections. */
-export const groupAlike = (subjects: readonly SubjectReport[]): readonly (readonly SubjectReport[])[] => [
+export const groupIdentical = (subjects: readonly SubjectReport[]): readonly (readonly SubjectReport[])[] => [
   ...Map.groupBy(subjects, ({ group, kind, arrangements, state, notes, paths }) =>
     JSON.stringify([group, kind, arrangements, state, notes, paths]),
   ).values(),

@@ -5,7 +5,7 @@
  */
 
 import type { Exposure, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
-import { Ladder } from '../rate/level-rater.ts';
+import { LevelRater } from '../rate/level-rater.ts';
 import { rateEverybody } from '../rate/rating.ts';
 
 /** The part of a row that all subjects of a group share. */
@@ -118,7 +118,8 @@ export function unpackReport({ groups: packedGroups, subjects, ...report }: Pack
  */
 const withAnswers = (group: Group, at: string): Group => ({
   ...group,
-  answers: group.answers ?? rateEverybody(new Ladder({ facts: { at, facts: group.facts } }, group.judged)),
+  answers:
+    group.answers ?? rateEverybody(new LevelRater({ facts: { at, facts: group.facts } }, group.judged)),
 });
 
 /** Adds to each actor's row the periods in which its parties could have copied the material. */

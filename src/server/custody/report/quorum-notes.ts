@@ -4,7 +4,7 @@
  */
 
 import { isYes } from '../../../custody/levels.ts';
-import { FRONT } from '../../../custody/names.ts';
+import { API_PROCESS } from '../../../custody/names.ts';
 import { ruleNumbers } from '../../../custody/rules/clause.ts';
 import type { Answer } from '../ask/ask.ts';
 import { decidingStep } from '../ask/path-phrase.ts';
@@ -40,7 +40,7 @@ export function withQuorumReason(answer: Answer, { holdings }: Collected, standi
   const step = proof && decidingStep(proof);
   const isExport =
     step?.rule === ruleNumbers.wrappingRevealsMaterial &&
-    !step.facts.some((fact) => 'process' in fact && fact.process === FRONT);
+    !step.facts.some((fact) => 'process' in fact && fact.process === API_PROCESS);
   const gaps = holdings.flatMap(({ cluster }) => cluster.quorum?.gaps ?? []);
   const isSetButUncounted =
     holdings.every(

@@ -27,7 +27,7 @@ import { diagramsOf } from '../ask/diagram.ts';
 import { collectEvidence } from '../ask/evidence.ts';
 import { findCaller } from '../ask/find-caller.ts';
 import { type Permitted, whoCan } from '../ask/who-can.ts';
-import type { Cuts } from '../collect/callers/access-path.ts';
+import type { RemovedPermits } from '../collect/callers/access-path.ts';
 import type { Reach } from '../collect/callers/reach.ts';
 import { type Collected, Collector } from '../collect/collector.ts';
 import { countObjects } from '../collect/copies/objects.ts';
@@ -37,11 +37,11 @@ import { describeLog, witnessNotes } from '../model/checkpoint.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import type { Omitted, ReportPage, SubjectReport } from '../model/report.ts';
 import { findActors } from '../rate/find-actors.ts';
-import { Ladder } from '../rate/level-rater.ts';
+import { LevelRater } from '../rate/level-rater.ts';
 import { rateEverybody, ratingOf } from '../rate/rating.ts';
 import { audienceOf } from '../simulate/encryption-option-text.ts';
-import { wayNamed, waySubject } from '../simulate/encryption-options.ts';
-import { supposedNotes, supposedSentences, supposeSubject } from '../simulate/what-if.ts';
+import { optionNamed, optionSubject } from '../simulate/encryption-options.ts';
+import { simulatedNotes, simulatedSentences, simulateSubject } from '../simulate/what-if.ts';
 import { diskNotes } from '../subjects/disk-subjects.ts';
 import { transferredKeySubjects } from '../subjects/hsm-subjects.ts';
 import { pageOfSubjects } from '../subjects/pages.ts';
@@ -121,7 +121,7 @@ export class Reporter {
   }
 
   /** Returns a reporter whose `ask` and `describe` answer as if these changes had been made. */
-  supposing(whatIf: readonly WhatIf[]): Pick<Reporter, 'ask' | 'describe'> {
+  simulating(whatIf: readonly WhatIf[]): Pick<Reporter, 'ask' | 'describe'> {
     return whatIf.length === 0 ? this : new Reporter({ ...this.#parts, whatIf });
   }
 
@@ -147,29 +147,29 @@ export class Reporter {
     const parts = { ...this.#buildParts(present), now: this.#parts.now(), objects: undefined };
     const real = await this.#findOrWay(name);
     const subject = await subjectReport(real, parts);
-    const found = this.#suppose(real);
+    const found = this.#simulate(real);
     const collected = await this.#collecting(present)(found);
     return {
       report: await this.#page(present, [subject], this.#missing(present)),
       subject,
-      readers: this.#parts.whatIf ? rateEverybody(new Ladder(collected, found.subject)) : subject.answers,
+      readers: this.#parts.whatIf ? rateEverybody(new LevelRater(collected, found.subject)) : subject.answers,
       supposed: this.#supposed(found, collected),
     };
   }
 
-  #suppose(found: FoundSubject): FoundSubject {
+  #simulate(found: FoundSubject): FoundSubject {
     const { whatIf, now } = this.#parts;
-    return whatIf ? supposeSubject(found, whatIf, now()) : found;
+    return whatIf ? simulateSubject(found, whatIf, now()) : found;
   }
 
   #supposed(found: FoundSubject, collected: Collected): readonly string[] {
     const { whatIf = [], isStopped } = this.#parts;
     const stopped = 'The server is switched off.';
     // A question about an encryption option names no account, so the answer states which one was used.
-    const isAccountUnnamed = wayNamed(found.name) !== undefined && this.#parts.viewer === undefined;
+    const isAccountUnnamed = optionNamed(found.name) !== undefined && this.#parts.viewer === undefined;
     return [
       ...(isAccountUnnamed ? [`The key is new, and belongs to account ${found.account}.`] : []),
-      ...supposedSentences(whatIf, found, collected),
+      ...simulatedSentences(whatIf, found, collected),
       ...(isStopped ? [stopped] : []),
     ];
   }
@@ -203,7 +203,8 @@ export class Reporter {
   }
 
   #collecting(collector: Collector) {
-    return (found: FoundSubject, cuts?: Cuts) => collectEvidence(this.#parts, collector, found, cuts);
+    return (found: FoundSubject, cuts?: RemovedPermits) =>
+      collectEvidence(this.#parts, collector, found, cuts);
   }
 
   async #find(names: readonly string[]) {
@@ -253,9 +254,9 @@ export class Reporter {
   async explain(name: string, actorId: string, question?: Question): Promise<Explanation> {
     const { collector, found, who } = await this.#openQuestion(actorId, name);
     const collected = await this.#collecting(collector)(found);
-    const { ladder, actors } = findActors(collected, found.subject, who);
-    const { actor, standing } = ladder.placeWorst(actors);
-    const own = question === undefined ? standing : ladder.place(actor, question);
+    const { levelRater, actors } = findActors(collected, found.subject, who);
+    const { actor, standing } = levelRater.placeWorst(actors);
+    const own = question === undefined ? standing : levelRater.place(actor, question);
     const cell = own.cells[own.by];
     const { answer, how, level } = ratingOf(own);
     const paths = (from: 'now' | 'nextStart'): readonly ExplainedPath[] =>
@@ -286,7 +287,7 @@ export class Reporter {
     const collect = this.#collecting(collector);
     const collected = await collect(found);
     const named = findActors(collected, found.subject, who);
-    const { actor, standing } = named.ladder.placeWorst(named.actors);
+    const { actor, standing } = named.levelRater.placeWorst(named.actors);
     const pause = () => this.#parts.admit?.(found, collected) ?? turn();
     const audience = await audienceOf(this.#parts, this.#parts.viewer ?? found.account, collector.machine);
     const request = {
@@ -325,7 +326,14 @@ export class Reporter {
       async diagrams() {
         await pause();
         const changes = (await advice?.changes()) ?? [];
-        return diagramsOf({ ladder: named.ladder, actor, standing, what: shortName(found), calls, changes });
+        return diagramsOf({
+          levelRater: named.levelRater,
+          actor,
+          standing,
+          what: shortName(found),
+          calls,
+          changes,
+        });
       },
       warnings: [...this.#warnings(collector), ...log.warnings],
       caveats: [
@@ -336,7 +344,7 @@ export class Reporter {
       notes: [
         ...(isWhatIf ? aboutThief : []),
         ...witnessNotes(answer, log, this.#parts.now()),
-        ...supposedNotes(this.#parts.whatIf ?? [], found),
+        ...simulatedNotes(this.#parts.whatIf ?? [], found),
         ...(collected.holdings.length > 0 && isYes(answer.level) ? [WHY_HSMS_DO_NOT_HELP] : []),
         ...(isSafe(answer.level) ? [] : collected.readNotes),
         ...collected.proxyNotes,
@@ -360,14 +368,14 @@ export class Reporter {
    */
   async #findOrWay(name: string): Promise<FoundSubject> {
     const { viewer = FIRST_ACCOUNT, now } = this.#parts;
-    const way = wayNamed(name);
-    return way ? waySubject(way, viewer, now()) : findWithHistory(this.#parts, name);
+    const way = optionNamed(name);
+    return way ? optionSubject(way, viewer, now()) : findWithHistory(this.#parts, name);
   }
 
   async #openQuestion(actorName: string, name: string) {
     const collector = await Collector.open(this.#parts);
     const found = {
-      ...this.#suppose(await this.#findOrWay(name)),
+      ...this.#simulate(await this.#findOrWay(name)),
       caller: await findCaller(this.#parts, actorName),
     };
     return { collector, found, who: collector.callers.askedParty(found) ?? actorName };

@@ -4,9 +4,9 @@
  */
 
 import type { Question } from '../../../custody/evaluate-facts.ts';
-import { levelOfVerdict, levelWords } from '../../../custody/levels.ts';
+import { levelOfVerdict, levelText } from '../../../custody/levels.ts';
 import type { SubjectKind } from '../collect/found-subject.ts';
-import { missingOptions, topicWords } from '../model/assumptions.ts';
+import { missingOptions, topicText } from '../model/assumptions.ts';
 import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
 import { namesOf } from '../text/party-names.ts';
 import { exposedText } from './exposure.ts';
@@ -15,8 +15,8 @@ import { exposedText } from './exposure.ts';
  * Returns the answer to one of the three questions (key material, key use or plaintext) in words. Here, a
  * government includes the owner's own parties.
  */
-export const verdictWords = (question: Question, cells: RowReport['cells']): string =>
-  levelWords(levelOfVerdict(question, cells[question]), 'others');
+export const verdictText = (question: Question, cells: RowReport['cells']): string =>
+  levelText(levelOfVerdict(question, cells[question]), 'others');
 
 const SHORT_ID_LENGTH = 8;
 
@@ -39,12 +39,12 @@ export function shortName({ aliases: [alias], name }: Pick<SubjectReport, 'alias
 export const arrangementLabel = (name: ArrangementName): string => arrangementLabels[name] ?? name;
 
 /** Names the subject's arrangement, or counts them if it has several. */
-export const arrangementWords = ({ arrangements }: Pick<SubjectReport, 'arrangements'>): string =>
+export const arrangementText = ({ arrangements }: Pick<SubjectReport, 'arrangements'>): string =>
   arrangements.length === 1
     ? arrangements.map(arrangementLabel).join()
     : `${arrangements.length} kinds of key`;
 
-const kindWords: Readonly<Record<SubjectKind, string>> = {
+const kindText: Readonly<Record<SubjectKind, string>> = {
   key: 'key',
   bucket: 'bucket',
   object: 'object',
@@ -57,9 +57,9 @@ const kindWords: Readonly<Record<SubjectKind, string>> = {
 };
 
 /** A description of the subject, in addition to its name. */
-export const aboutWords = (subject: SubjectReport): readonly string[] => [
-  ...(subject.kind === 'key' || subject.kind === 'hsm-cluster' ? [] : [kindWords[subject.kind]]),
-  arrangementWords(subject),
+export const aboutText = (subject: SubjectReport): readonly string[] => [
+  ...(subject.kind === 'key' || subject.kind === 'hsm-cluster' ? [] : [kindText[subject.kind]]),
+  arrangementText(subject),
   ...(subject.state === undefined
     ? []
     : [
@@ -110,7 +110,7 @@ export function exposureLines(
 /** Describes each assumption, followed by the command that replaces it. */
 export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly string[] =>
   unknown.flatMap(({ about, assumed, names, declare }) => [
-    `${topicWords(about)}: ${namesOf(names)}. Assumed: ${assumed}.`,
+    `${topicText(about)}: ${namesOf(names)}. Assumed: ${assumed}.`,
     `  ${declare}`,
   ]);
 
@@ -124,18 +124,18 @@ const howToDeclare = (options: readonly string[]): string =>
     : 'For the commands that declare the rest: lockholm custody report --details';
 
 /** Summarises the assumptions in one sentence, followed by the command that replaces them. */
-export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = false): readonly string[] =>
+export const assumedText = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = false): readonly string[] =>
   unknown.length === 0
     ? []
     : [
-        `The report makes assumptions about: ${namesOf(unknown.map(({ about }) => topicWords(about)))}.`,
+        `The report makes assumptions about: ${namesOf(unknown.map(({ about }) => topicText(about)))}.`,
         isForTenant
           ? 'Declare your own jurisdiction with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.'
           : howToDeclare(missingOptions(unknown)),
       ];
 
 /** Returns the line above a report that simulates a stopped server. */
-export const supposition = ({ host, stopped }: Pick<Report, 'host' | 'stopped'>): readonly string[] =>
+export const simulation = ({ host, stopped }: Pick<Report, 'host' | 'stopped'>): readonly string[] =>
   stopped
     ? [
         `As if the server and the HSMs on ${host} were stopped, and nothing of them left in memory. For the answers while they run, omit --stopped.`,
@@ -146,7 +146,7 @@ export const UNDECLARED = 'To get a more exact answer, declare';
 export const HOW_TO_DECLARE = 'The operator runs these commands, with real names in place of NAME and LAW.';
 
 /** Describes each earlier set of declarations, with the period in which it applied. */
-export const before = (
+export const formerDeclarationLines = (
   { declaredBefore }: Pick<Report, 'declaredBefore'>,
   wordsOf = (fact: string) => fact,
 ): readonly string[] =>

@@ -6,9 +6,9 @@
 import type { SetUp } from '../../../base/aws/shapes/lockholm.ts';
 import { validationError } from '../../../base/errors.ts';
 import { type AccountId, FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { type Law, parseLaw, unknownLaw } from '../../../custody/jurisdictions.ts';
+import { type Law, parseJurisdiction, unknownJurisdiction } from '../../../custody/jurisdictions.ts';
 import type { ReporterParts } from '../model/parts.ts';
-import { setUpOf, supposeSetUp } from './set-up.ts';
+import { setUpOf, simulateSetUp } from './set-up.ts';
 
 export async function declaredSetUp(sources: ReporterParts, account: AccountId): Promise<SetUp> {
   const { runBy, operatorLaws, machine, yourLaws } = await setUpOf(sources, account);
@@ -25,22 +25,23 @@ export async function declaredSetUp(sources: ReporterParts, account: AccountId):
  */
 export function withSetUp(sources: ReporterParts, given: SetUp): Promise<ReporterParts> {
   const { RunBy, Machine, Host = 'host-provider', OperatorLaws, HostLaws, YourLaws } = given;
-  return supposeSetUp(sources, sources.viewer ?? FIRST_ACCOUNT, {
+  return simulateSetUp(sources, sources.viewer ?? FIRST_ACCOUNT, {
     runBy: RunBy,
-    operatorLaws: parseLaws(OperatorLaws),
-    machine: Machine === 'rented' ? { name: Host, laws: parseLaws(HostLaws) } : Machine,
-    yourLaws: parseLaws(YourLaws),
+    operatorLaws: parseJurisdictions(OperatorLaws),
+    machine: Machine === 'rented' ? { name: Host, laws: parseJurisdictions(HostLaws) } : Machine,
+    yourLaws: parseJurisdictions(YourLaws),
   });
 }
 
 /** The most jurisdictions in one list. Each adds a government to evaluate. */
-const MAX_LAWS = 10;
+const MAX_JURISDICTIONS = 10;
 
-function parseLaws(texts: readonly string[]): readonly Law[] {
-  if (texts.length > MAX_LAWS) throw validationError(`A list of laws can have at most ${MAX_LAWS}.`);
+function parseJurisdictions(texts: readonly string[]): readonly Law[] {
+  if (texts.length > MAX_JURISDICTIONS)
+    throw validationError(`A list of laws can have at most ${MAX_JURISDICTIONS}.`);
   return texts.map((text) => {
-    const law = parseLaw(text);
-    if (law === undefined) throw validationError(unknownLaw(text));
+    const law = parseJurisdiction(text);
+    if (law === undefined) throw validationError(unknownJurisdiction(text));
     return law;
   });
 }

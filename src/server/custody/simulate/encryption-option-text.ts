@@ -46,14 +46,14 @@ export async function audienceOf(
   };
 }
 
-export interface WayWords {
+export interface OptionText {
   readonly name: string;
   readonly about: string;
   readonly steps: readonly string[];
 }
 
 /** The options' names for a server that is declared to be on another company's machine. */
-export const wayNames: Readonly<Record<WayId, string>> = {
+export const optionNames: Readonly<Record<WayId, string>> = {
   'default-key': 'Default encryption',
   'customer-key': 'Customer managed key',
   'imported-key': 'Imported key (BYOK)',
@@ -71,8 +71,8 @@ export const wayNames: Readonly<Record<WayId, string>> = {
 export const hsmPlace = ({ setUp }: Audience): string =>
   hasProvider(setUp) && !isUndeclared(setUp) ? 'your own machine' : 'a second machine';
 
-export function describeWay(id: WayId, audience: Audience): WayWords {
-  const words = (about: string, ...steps: readonly string[]) => ({ name: wayNames[id], about, steps });
+export function describeOption(id: WayId, audience: Audience): OptionText {
+  const words = (about: string, ...steps: readonly string[]) => ({ name: optionNames[id], about, steps });
   switch (id) {
     case 'default-key':
       return words('SSE-S3, AWS managed keys', 'aws s3 mb s3://BUCKET');

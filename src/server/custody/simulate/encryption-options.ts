@@ -49,16 +49,16 @@ export const ways: Readonly<Record<WayId, Way>> = {
 const PREFIX = 'way:';
 
 /** Returns the name by which a question refers to a new key with this option, such as `way:key-store`. */
-export const wayName = (id: WayId): string => PREFIX + id;
+export const optionName = (id: WayId): string => PREFIX + id;
 
 /** Returns the option that such a name refers to, or undefined for any other name. */
-export const wayNamed = (name: string): WayId | undefined =>
-  (Object.keys(ways) as WayId[]).find((id) => wayName(id) === name);
+export const optionNamed = (name: string): WayId | undefined =>
+  (Object.keys(ways) as WayId[]).find((id) => optionName(id) === name);
 
 /** Returns a simulated new key of an account, in the form that the custody report evaluates. */
-export const waySubject = (id: WayId, account: AccountId, now: number): FoundSubject => ({
+export const optionSubject = (id: WayId, account: AccountId, now: number): FoundSubject => ({
   kind: 'key',
-  name: wayName(id),
+  name: optionName(id),
   account,
   aliases: ['a new key'],
   subject: { key: NEW_KEY },

@@ -17,7 +17,7 @@ const NEW_HOST = { host: 'the new key host', isLocal: false };
  * `declared` has the declarations that this needs. If the seal must be rotated first, the key host protects
  * no existing material.
  */
-export function supposeKeyHost(
+export function simulateKeyHost(
   machine: Machine,
   people: People,
 ): { readonly machine: Machine; readonly declared: readonly Fact[] } {

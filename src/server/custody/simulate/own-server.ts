@@ -7,9 +7,15 @@
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import { withDefaults } from '../../../custody/defaults.ts';
 import { type Fact, type Facts, type FactWithoutBasis, factsOfKind, TENANT } from '../../../custody/facts.ts';
-import { FORMER_AWS, FORMER_PROVIDER, FRONT, OBJECT_BUCKET, PAST_THIEF } from '../../../custody/names.ts';
+import {
+  API_PROCESS,
+  FORMER_AWS,
+  FORMER_PROVIDER,
+  OBJECT_BUCKET,
+  PAST_THIEF,
+} from '../../../custody/names.ts';
 import { Parties } from '../../../custody/parties.ts';
-import { World } from '../../../custody/rules/clause.ts';
+import { FactIndex } from '../../../custody/rules/clause.ts';
 import { groupOfParty } from '../rate/main-parties.ts';
 
 const supposed = assumed('the server runs on your own machine');
@@ -34,9 +40,9 @@ const powers: readonly Fact['fact'][] = [
 export function factsOnOwnServer({ at, facts: given }: Facts): Facts {
   const { facts } = withDefaults({
     at,
-    facts: [...given, ...withBasis(supposed, { fact: 'tls', process: FRONT })],
+    facts: [...given, ...withBasis(supposed, { fact: 'tls', process: API_PROCESS })],
   });
-  const world = new World({ at, facts });
+  const world = new FactIndex({ at, facts });
   const parties = new Parties(world);
   const all = factsOfKind(facts, 'party');
   const you = all.find(({ kind, owner }) => kind === TENANT && owner === TENANT)?.party ?? TENANT;

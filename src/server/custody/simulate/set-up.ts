@@ -7,7 +7,7 @@
 import type { AccountId } from '../../../base/ids.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { OPERATOR, TENANT } from '../../../custody/facts.ts';
-import { type Law, parseLaw } from '../../../custody/jurisdictions.ts';
+import { type Law, parseJurisdiction } from '../../../custody/jurisdictions.ts';
 import { accountAliases, OWNER } from '../../../custody/names.ts';
 import { getAccount } from '../../platform/auth/accounts.ts';
 import { machinesOf } from '../collect/machines/nodes.ts';
@@ -39,15 +39,17 @@ export interface SetUp {
  */
 export async function setUpOf(sources: Sources, account: AccountId): Promise<SetUp> {
   const { people, tenant, aliases, recorded, hosts } = await read(sources, account);
-  const lawsOf = (parties: readonly string[]) =>
-    people.each('law').flatMap(({ party, law }) => (parties.includes(party) ? (parseLaw(law) ?? []) : []));
+  const jurisdictionsOf = (parties: readonly string[]) =>
+    people
+      .each('law')
+      .flatMap(({ party, law }) => (parties.includes(party) ? (parseJurisdiction(law) ?? []) : []));
   const ownOrOperators = (party: string) =>
-    lawsOf([party]).length > 0 ? lawsOf([party]) : lawsOf([OPERATOR]);
+    jurisdictionsOf([party]).length > 0 ? jurisdictionsOf([party]) : jurisdictionsOf([OPERATOR]);
   const union = (all: readonly (readonly Law[])[]) =>
     all.every((laws) => laws.length > 0) ? [...new Set(all.flat())] : [];
   const company = (parties: readonly string[]) => ({
     name: parties.join(' and '),
-    laws: union(parties.map((party) => lawsOf([party]))),
+    laws: union(parties.map((party) => jurisdictionsOf([party]))),
   });
   const providers = people.each('provider').filter(({ host }) => hosts.has(host));
   const declared = new Set(providers.map(({ host }) => host));
@@ -56,12 +58,12 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
     (party) => !people.of('root').includes(party),
   );
   const isYours = people.each('selfhosted').some((fact) => aliases.includes(fact.account));
-  const yourLaws = [...new Set([...recorded, ...lawsOf([OWNER, tenant, ...aliases])])];
+  const yourLaws = [...new Set([...recorded, ...jurisdictionsOf([OWNER, tenant, ...aliases])])];
   return {
     runBy: isYours ? 'you' : 'provider',
     operatorLaws: union(people.operators.map(ownOrOperators)),
     machine: !isDeclared ? 'undeclared' : companies.length > 0 ? company(companies) : 'own',
-    yourLaws: isYours && yourLaws.length === 0 ? lawsOf([OPERATOR]) : yourLaws,
+    yourLaws: isYours && yourLaws.length === 0 ? jurisdictionsOf([OPERATOR]) : yourLaws,
   };
 }
 
@@ -69,7 +71,7 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
  * Returns sources that simulate a server which has always had this deployment. Declarations about other
  * things still apply.
  */
-export async function supposeSetUp<S extends Sources>(
+export async function simulateSetUp<S extends Sources>(
   sources: S,
   account: AccountId,
   setUp: SetUp,
@@ -77,7 +79,7 @@ export async function supposeSetUp<S extends Sources>(
   const { people, aliases, hosts, machine } = await read(sources, account);
   const ownedBy = (owner: string) =>
     people.each('party').flatMap((fact) => (fact.owner === owner ? fact.party : []));
-  const withNewLaw = [OPERATOR, OWNER, TENANT, ...aliases, ...ownedBy(TENANT), ...people.operators];
+  const withNewJurisdiction = [OPERATOR, OWNER, TENANT, ...aliases, ...ownedBy(TENANT), ...people.operators];
   const isOfServer = ({ fact, about }: Declared) => fact === 'provider' && hosts.has(about.host ?? '');
   const others = sources.declared.filter((each) => !isOfServer(each));
   const hasPower = (name: string) =>
@@ -87,7 +89,7 @@ export async function supposeSetUp<S extends Sources>(
     ({ fact, about: { party = '' } }) =>
       fact !== 'selfhosted' &&
       fact !== 'hosted' &&
-      !(fact === 'law' && withNewLaw.includes(party)) &&
+      !(fact === 'law' && withNewJurisdiction.includes(party)) &&
       !(replaced.includes(party) && !hasPower(party)),
   );
   const by = { declaredBy: 'the question', declaredAt: toIsoTime(sources.now()) };

@@ -8,7 +8,7 @@ import { DEVICE_ROLE } from '../../../custody/names.ts';
 
 const supposed = assumed('the report was requested for a stopped server');
 
-const INTRUDER = 'thief-of-running-machine';
+const ROOT_ATTACKER = 'thief-of-running-machine';
 
 /**
  * Marks every process on the host as stopped, including HSMs. The rules then ignore their memory and the
@@ -26,6 +26,6 @@ function whenOff(fact: Fact, host: string): readonly Fact[] {
   if (fact.fact === 'proc' && fact.host === host && fact.role !== DEVICE_ROLE)
     return [{ ...fact, state: 'stop', basis: supposed }];
   // An attacker with root needs a running machine. A stolen server is a separate party, which stays.
-  if ('party' in fact && fact.party === INTRUDER) return [];
+  if ('party' in fact && fact.party === ROOT_ATTACKER) return [];
   return [fact];
 }

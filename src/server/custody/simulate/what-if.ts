@@ -28,7 +28,7 @@ export const NEW_MATERIAL = hsmKeyName('new');
  * Returns an HSM source with the real clusters and the simulated ones. If `stores` is given, all their key
  * stores are in that state.
  */
-export const supposeHsms = (
+export const simulateHsms = (
   real: HsmFacts,
   now: () => number,
   hardwareOf: (account: string) => Promise<HsmCluster['device']>,
@@ -53,7 +53,7 @@ export const supposeHsms = (
  * Returns an HSM source in which no quorum of administrators can be bypassed. Clusters without a quorum get
  * the smallest, which is two.
  */
-export const supposeQuorum = (hsms: HsmFacts): HsmFacts => ({
+export const simulateQuorum = (hsms: HsmFacts): HsmFacts => ({
   ...hsms,
   clustersWithMaterial: async (material) =>
     (await hsms.clustersWithMaterial(material))?.map(({ quorum, ...cluster }) =>
@@ -117,7 +117,7 @@ export const isWithdrawn = ({ keys }: FoundSubject, { holdings }: Collected): bo
   );
 
 /** Returns the subject after its deleted key material has been imported again. */
-export function supposeImported(found: FoundSubject, now: number): FoundSubject {
+export function simulateImported(found: FoundSubject, now: number): FoundSubject {
   const imported = (each: MaterialHistory): MaterialHistory =>
     isPresent(each) ? each : { ...each, storagePeriods: [...each.storagePeriods, { begin: at(now) }] };
   const keys = found.keys.map((key) =>
@@ -168,7 +168,7 @@ export function exportToKms({ inHsm, ...material }: MaterialHistory, now: number
 }
 
 /** Applies the changes that concern the subject's keys. */
-export function supposeSubject(found: FoundSubject, whatIf: readonly WhatIf[], now: number): FoundSubject {
+export function simulateSubject(found: FoundSubject, whatIf: readonly WhatIf[], now: number): FoundSubject {
   const moved = {
     ...(whatIf.includes('own-hsms') ? inOwnHsms(found, now) : found),
     ...(whatIf.includes('disconnected') && { supposed: { ...found.supposed, isDisconnected: true } }),
@@ -209,7 +209,7 @@ function inOwnHsms(found: FoundSubject, now: number): FoundSubject {
  * Returns a sentence for each simulated change, even if it has no effect on the subject. The sentences must
  * be short enough to fit beside an answer.
  */
-export function supposedSentences(
+export function simulatedSentences(
   whatIf: readonly WhatIf[],
   { keys }: FoundSubject,
   { holdings }: Collected,
@@ -228,7 +228,7 @@ export function supposedSentences(
 }
 
 /** Returns the details of what was simulated, which are shown with the proof. */
-export function supposedNotes(whatIf: readonly WhatIf[], { disk }: FoundSubject): readonly string[] {
+export function simulatedNotes(whatIf: readonly WhatIf[], { disk }: FoundSubject): readonly string[] {
   const notes: Readonly<Record<WhatIf, readonly string[]>> = {
     'own-hsms': [
       'Only you control the machine of the hypothetical HSMs, and their secrets are never on the server.',

@@ -16,12 +16,12 @@ import { delayedNoticeCaveats } from '../report/caveats.ts';
 import { findingsOf } from '../report/findings.ts';
 import { assumptionNotes } from '../report/overview.ts';
 import { Reporter } from '../report/reporter.ts';
-import { aboutWords, assumedWords, exposureLines, shortName } from '../report/text.ts';
-import { wayNames } from '../simulate/encryption-option-text.ts';
-import { wayNamed } from '../simulate/encryption-options.ts';
+import { aboutText, assumedText, exposureLines, shortName } from '../report/text.ts';
+import { optionNames } from '../simulate/encryption-option-text.ts';
+import { optionNamed } from '../simulate/encryption-options.ts';
 import { listKeyDependents } from '../subjects/key-dependents.ts';
-import { declarationWords } from '../text/declarations.ts';
-import { partyWords } from '../text/party-names.ts';
+import { declarationText } from '../text/declarations.ts';
+import { partyText } from '../text/party-names.ts';
 import { theftSummary } from '../theft/text.ts';
 
 /** Returns the operations. `sources` MUST be the view of `account`: see sources.ts. */
@@ -33,7 +33,7 @@ export function tenantApi(sources: ReporterParts, account: AccountId, show: Show
     PreviewRekey: (input) => previewRekey(sources, show, input).catch(refuseUnknown),
 
     async DescribeCustody({ Subject, WhatIf = [], Stopped = false }) {
-      const asked = (Stopped ? reporter.whenStopped() : reporter).supposing(WhatIf);
+      const asked = (Stopped ? reporter.whenStopped() : reporter).simulating(WhatIf);
       const { report, subject, readers, supposed } = await asked.describe(Subject).catch(refuseUnknown);
       return {
         Subject: summaryOf(subject),
@@ -41,12 +41,12 @@ export function tenantApi(sources: ReporterParts, account: AccountId, show: Show
         Supposed: supposed,
         Readers: readers.map(toReader),
         Warnings: report.warnings,
-        Notes: [...subject.notes, ...report.custodians, ...assumedWords(report, true)],
+        Notes: [...subject.notes, ...report.custodians, ...assumedText(report, true)],
         Declared: report.declared.map(
-          ({ fact, by, at }) => `${declarationWords(fact)}, declared by ${by} on ${at}`,
+          ({ fact, by, at }) => `${declarationText(fact)}, declared by ${by} on ${at}`,
         ),
         Exposures: [
-          ...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material, partyWords))),
+          ...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material, partyText))),
         ],
       };
     },
@@ -74,12 +74,12 @@ export function tenantApi(sources: ReporterParts, account: AccountId, show: Show
 }
 
 function summaryOf(subject: SubjectReport): CustodySubject {
-  const way = wayNamed(subject.name);
+  const way = optionNamed(subject.name);
   return {
     Name: subject.name,
     Label: shortName(subject),
     Kind: subject.kind,
-    About: way ? wayNames[way] : aboutWords(subject).join(', '),
+    About: way ? optionNames[way] : aboutText(subject).join(', '),
     Readers: subject.answers.filter(({ isMain }) => isMain).map(toReader),
   };
 }

@@ -103,7 +103,7 @@ export async function tenantSources(
     tree: all.tree,
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
     admit: async (found, collected) => {
-      requireJudgeable(found, collected);
+      requireEvaluable(found, collected);
       await yieldIfDue();
     },
   };
@@ -114,15 +114,15 @@ export async function tenantSources(
  * numbers of facts and other accounts, both of which tenants control.
  */
 const MAX_FACTS = 500;
-const MAX_OUTSIDERS = 20;
+const MAX_EXTERNAL_PRINCIPALS = 20;
 
-function requireJudgeable({ name, account, under }: FoundSubject, { facts }: Collected): void {
+function requireEvaluable({ name, account, under }: FoundSubject, { facts }: Collected): void {
   if (under.some(({ key }) => key !== undefined && key.account !== account))
     throw new SubjectError(
       `${name} is under a key of another account: ask that account about the key, or ask the operator`,
     );
   const outsiders = facts.facts.filter((fact) => fact.fact === 'party' && fact.kind === 'other-account');
-  if (facts.facts.length > MAX_FACTS || outsiders.length > MAX_OUTSIDERS)
+  if (facts.facts.length > MAX_FACTS || outsiders.length > MAX_EXTERNAL_PRINCIPALS)
     throw new SubjectError(
       `${name} involves too many keys or people: ask about single objects, or ask the operator`,
     );

@@ -4,12 +4,12 @@
  */
 
 import { type FactName, OPERATOR, vocabulary } from '../../../custody/facts.ts';
-import { parseLaw } from '../../../custody/jurisdictions.ts';
+import { parseJurisdiction } from '../../../custody/jurisdictions.ts';
 import { OWNER } from '../../../custody/names.ts';
-import { lawsWords } from '../../../custody/set-up-text.ts';
+import { jurisdictionListText } from '../../../custody/set-up-text.ts';
 import { THIS } from '../collect/parties/declared.ts';
-import { capitalize, partyWords } from './party-names.ts';
-import { thing } from './proof-steps.ts';
+import { capitalize, partyText } from './party-names.ts';
+import { thingText } from './proof-steps.ts';
 
 const groups = new Map([
   [OPERATOR, 'the operator'],
@@ -18,8 +18,8 @@ const groups = new Map([
 ]);
 
 /** Returns the words for the name of a party, a machine, a process, a place or a secret. */
-export const nameWords = (name: string): string =>
-  groups.get(name) ?? (partyWords(name) === name ? thing(name) : partyWords(name));
+export const nameText = (name: string): string =>
+  groups.get(name) ?? (partyText(name) === name ? thingText(name) : partyText(name));
 
 /**
  * The sentence for each kind of fact. The arguments are in the order of `vocabulary`, and an absent one is
@@ -27,7 +27,7 @@ export const nameWords = (name: string): string =>
  */
 const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[]) => string>>> = {
   party: (party, kind) => `${party} takes part as ${kind}`,
-  law: (party, law) => `${party} is under ${lawsWords([parseLaw(law) ?? []].flat())}`,
+  law: (party, law) => `${party} is under ${jurisdictionListText([parseJurisdiction(law) ?? []].flat())}`,
   selfhosted: (account) => `account ${account} runs this server itself`,
   hosted: () => 'the operator runs this server only for customers',
   root: (party, host) => `${party} administers ${host}`,
@@ -57,12 +57,12 @@ const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[])
 };
 
 /** Returns a fact's text as a sentence. Other text is unchanged, as is a fact in which a name has a comma. */
-export function declarationWords(text: string): string {
+export function declarationText(text: string): string {
   const [, name = '', list = ''] = /^([a-z]+)\((.*)\)$/s.exec(text) ?? [];
   if (!Object.hasOwn(sentences, name)) return text;
   const fact = name as FactName;
   // A list of names is in square brackets.
-  const names = list.split(/, (?![^[]*\])/).map(nameWords);
+  const names = list.split(/, (?![^[]*\])/).map(nameText);
   const isComplete = names.length === Object.keys(vocabulary[fact]).length;
   return isComplete ? capitalize(sentences[fact]?.(...names) ?? text) : text;
 }

@@ -3,13 +3,13 @@
  * `the hosting provider` for the ID `host-provider`, and the synonyms that questions may use.
  */
 
-import { type Actor, lawOfGovernment, UNDECLARED_LAW } from '../../../custody/actors.ts';
+import { type Actor, jurisdictionOfGovernment, UNDECLARED_JURISDICTION } from '../../../custody/actors.ts';
 import type { PartyKind } from '../../../custody/facts.ts';
-import { lawAdjective, lawName, parseLaw } from '../../../custody/jurisdictions.ts';
+import { jurisdictionAdjective, lawName, parseJurisdiction } from '../../../custody/jurisdictions.ts';
 import { FORMER_AWS, FORMER_PROVIDER, SLOT_HOLDERS } from '../../../custody/names.ts';
 
 export const OPERATOR_AS_ONE = 'operator-as-one';
-export const UNDECLARED_AUTHORITY = `authority:${UNDECLARED_LAW}`;
+export const UNDECLARED_AUTHORITY = `authority:${UNDECLARED_JURISDICTION}`;
 
 export interface PartyNames {
   /** The name to show if no party of this kind is declared. */
@@ -151,21 +151,21 @@ const known = (kind: string): PartyNames | undefined =>
  * Returns a display name, such as `the hosting provider` or `the US government`. A declared name is
  * unchanged.
  */
-export function partyWords(name: string): string {
+export function partyText(name: string): string {
   if (name === SLOT_HOLDERS) return 'the seal’s holders';
-  const text = lawOfGovernment(name);
+  const text = jurisdictionOfGovernment(name);
   if (text === undefined) return known(name)?.called ?? name;
-  const law = parseLaw(text);
+  const law = parseJurisdiction(text);
   if (law === undefined) return 'a government';
   if (law === 'EU' || law === 'EEA') return `a government in the ${law}`;
-  const adjective = lawAdjective(law);
+  const adjective = jurisdictionAdjective(law);
   return adjective === undefined ? `the government of ${lawName(law)}` : `the ${adjective} government`;
 }
 
-/** Like `partyWords`, but adds the role of a declared party: `Acme (hosting provider)`. */
-export function actorWords({ id, kind }: Pick<Actor, 'id' | 'kind'>): string {
+/** Like `partyText`, but adds the role of a declared party: `Acme (hosting provider)`. */
+export function actorText({ id, kind }: Pick<Actor, 'id' | 'kind'>): string {
   const role = id === kind || kind === 'authority' ? undefined : known(kind)?.role;
-  return role === undefined ? partyWords(id) : `${id} (${role})`;
+  return role === undefined ? partyText(id) : `${id} (${role})`;
 }
 
 /** Capitalises the first letter, unless the text is an ARN. */

@@ -20,7 +20,7 @@ import {
 } from '../../../custody/names.ts';
 import { withoutOpening } from '../../../custody/rules/verdict.ts';
 import { type AccessPath, type AccessStep, stepSentence } from '../collect/callers/access-path.ts';
-import { capitalize, joinWords, partyWords } from './party-names.ts';
+import { capitalize, joinWords, partyText } from './party-names.ts';
 
 /**
  * Returns the steps in the order in which an actor would take them, each once. `calls` are the access paths
@@ -36,14 +36,14 @@ export function pathSteps(proof: Step, calls: readonly AccessPath[] = []): reado
     if (path?.steps.length) return;
     const atom = withoutOpening(conclusion);
     if (facts.length === 0 || steps.has(atom)) return;
-    steps.set(atom, { Gain: gainWords(atom), Rule: rule, Because: reasonsOf(facts) });
+    steps.set(atom, { Gain: gainText(atom), Rule: rule, Because: reasonsOf(facts) });
   };
   visit(proof);
   return [...steps.values()];
 }
 
 export const reasonsOf = (facts: readonly Fact[]): PathStep['Because'] =>
-  facts.map((fact) => ({ Text: `${capitalize(factWords(fact))}.`, Basis: basisText(fact.basis) }));
+  facts.map((fact) => ({ Text: `${capitalize(factDescription(fact))}.`, Basis: basisText(fact.basis) }));
 
 export const callStep = (call: AccessStep, Rule: number): PathStep => ({
   Gain: `${call.isCertain ? '' : 'possibly '}${call.action === '' ? 'use these credentials' : `call ${call.action}`}`,
@@ -69,11 +69,11 @@ const verbs = new Map([
   ['next', 'replace the program of'],
 ]);
 
-export function gainWords(atom: string): string {
+export function gainText(atom: string): string {
   if (atom === `at(${OWN_MACHINE})`) return `control ${OWN_MACHINE}`;
   const open = atom.indexOf('(');
   const verb = verbs.get(atom.slice(0, open));
-  return verb === undefined ? 'read the data' : `${verb} ${thing(atom.slice(open + 1, -1))}`;
+  return verb === undefined ? 'read the data' : `${verb} ${thingText(atom.slice(open + 1, -1))}`;
 }
 
 /**
@@ -131,7 +131,7 @@ const wholeNames = new Map([
  * Returns the words for a process, place or secret. Keys are not named, because equivalent keys share one
  * picture.
  */
-export function thing(name: string): string {
+export function thingText(name: string): string {
   if (/^(?:[0-9a-f]{64}$|hsm-key:|customer-keys:)/.test(name)) return 'the key material';
   if (/^(?:arn:aws:kms:|sse-)/.test(name)) return 'the key';
   const [kind = '', ...id] = name.split(':');
@@ -141,9 +141,9 @@ export function thing(name: string): string {
 
 const states = { run: 'runs', locked: 'is locked', stop: 'is stopped' } as const;
 
-function factWords(fact: Fact): string {
-  const who = 'party' in fact ? (fact.party === 'tenant' ? 'the tenant' : partyWords(fact.party)) : '';
-  const process = 'process' in fact ? thing(fact.process) : '';
+function factDescription(fact: Fact): string {
+  const who = 'party' in fact ? (fact.party === 'tenant' ? 'the tenant' : partyText(fact.party)) : '';
+  const process = 'process' in fact ? thingText(fact.process) : '';
   switch (fact.fact) {
     case 'party':
       return `${who} takes part`;
@@ -159,13 +159,13 @@ function factWords(fact: Fact): string {
       return `everybody can reach ${process}`;
     case 'keeper':
       // The placeholder `keeper` is named after the seal, so its name would only repeat the fact.
-      return `${fact.party === 'keeper' ? 'one of the operator’s people' : who} has ${thing(fact.secret)}`;
+      return `${fact.party === 'keeper' ? 'one of the operator’s people' : who} has ${thingText(fact.secret)}`;
     case 'share':
       return isApprovable(fact.secret)
         ? `${who} may sign a request`
-        : `${who} has a share of ${thing(fact.secret)}`;
+        : `${who} has a share of ${thingText(fact.secret)}`;
     case 'quorum':
-      return `${fact.k} ${isApprovable(fact.secret) ? 'signatures' : 'shares'} yield ${thing(fact.secret)}`;
+      return `${fact.k} ${isApprovable(fact.secret) ? 'signatures' : 'shares'} yield ${thingText(fact.secret)}`;
     case 'approve':
       return `${fact.k} of ${joinWords(fact.group)} can approve it`;
     case 'sole':
@@ -173,34 +173,34 @@ function factWords(fact: Fact): string {
     case 'proc':
       return `${process} ${states[fact.state]} on ${fact.host} as the user ${fact.user}`;
     case 'unlocks':
-      return `${thing(fact.secret)} unlocks ${process}`;
+      return `${thingText(fact.secret)} unlocks ${process}`;
     case 'mem':
-      return `${process} has ${thing(fact.secret)} in memory`;
+      return `${process} has ${thingText(fact.secret)} in memory`;
     case 'live':
-      return `${process} has ${thing(fact.key)} ready for use`;
+      return `${process} has ${thingText(fact.key)} ready for use`;
     case 'passes':
       return `plaintext passes through ${process}`;
     case 'accepts':
-      return `${process} ${fact.for === 'use' ? 'uses' : 'exports'} ${thing(fact.key)} for a caller with ${thing(fact.credential)}`;
+      return `${process} ${fact.for === 'use' ? 'uses' : 'exports'} ${thingText(fact.key)} for a caller with ${thingText(fact.credential)}`;
     case 'chooses':
       return `${who} chooses the program of ${process}${fact.mode === 'auto' ? '' : ', with the tenant’s consent'}`;
     case 'place':
-      return `the machine ${fact.host} holds ${thing(fact.place)}`;
+      return `the machine ${fact.host} holds ${thingText(fact.place)}`;
     case 'reader':
-      return `${who} can read ${thing(fact.place)}`;
+      return `${who} can read ${thingText(fact.place)}`;
     case 'opens':
-      return `${thing(fact.secret)} can read ${thing(fact.place)}`;
+      return `${thingText(fact.secret)} can read ${thingText(fact.place)}`;
     case 'stored':
-      return `there is a copy in ${thing(fact.place)}, ${fact.under === CLEAR ? 'unencrypted' : `encrypted under ${thing(fact.under)}`}`;
+      return `there is a copy in ${thingText(fact.place)}, ${fact.under === CLEAR ? 'unencrypted' : `encrypted under ${thingText(fact.under)}`}`;
     case 'material':
     case 'object':
-      return `the data is encrypted under ${thing(fact.material)}`;
+      return `the data is encrypted under ${thingText(fact.material)}`;
     case 'came':
-      return `${thing(fact.material)} came from ${fact.from}`;
+      return `${thingText(fact.material)} came from ${fact.from}`;
     case 'disclosed':
       return `${who} has received content under order ${fact.order}`;
     case 'ever':
-      return `${who} could once have copied ${thing(fact.material)}`;
+      return `${who} could once have copied ${thingText(fact.material)}`;
     default:
       return `the facts include ${factText(fact)}`;
   }

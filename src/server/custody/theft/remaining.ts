@@ -25,7 +25,7 @@ import {
   regionsOf,
   usableMaterialId,
 } from '../../services/kms/index.ts';
-import { canRotateAway, findOutsideRights, ownSignIn } from '../../services/lockholm/index.ts';
+import { canRotateAway, findExternalPermissions, ownSignIn } from '../../services/lockholm/index.ts';
 import { exposureOf, uploadTable } from '../../services/s3/index.ts';
 import { listProxies, proxyArn } from '../../services/xks/index.ts';
 import { materialsIn } from '../collect/copies/objects.ts';
@@ -95,7 +95,7 @@ async function* accessKeys(scope: Scope): AsyncGenerator<TheftItem> {
 async function* rights({ rows, stolen, account, machine }: Scope): AsyncGenerator<TheftItem> {
   if (stolen.isSecured(account)) return;
   const signIn = machine.signIn && ownSignIn(machine.signIn, account);
-  for (const { Name, Why, Steps } of await findOutsideRights(rows, account, signIn))
+  for (const { Name, Why, Steps } of await findExternalPermissions(rows, account, signIn))
     yield { Kind: 'right', Name, Why: `${Why} If that is not your doing, remove it.`, Steps };
 }
 
@@ -149,7 +149,7 @@ async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
     if (key.state !== 'Enabled' || !isAsked(scope, Name)) continue;
     const history = await kmsKeyHistory(rows, key);
     if (await hasStolenCurrentMaterial(stolen, history))
-      yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
+      yield { Kind: 'key', Name, ...keyRemediation(stolen, key) };
     else if (await usesStolenMaterial(scope, key, history))
       yield {
         Kind: 'key',
@@ -178,7 +178,7 @@ async function hasStolenCurrentMaterial(stolen: Stolen, key: KeyHistory | undefi
   return current !== undefined && stolen.hasMaterialOf(key, current.id);
 }
 
-function keyRemedy({ theft }: Stolen, key: KeyRecord): Pick<TheftItem, 'Why' | 'Steps'> {
+function keyRemediation({ theft }: Stolen, key: KeyRecord): Pick<TheftItem, 'Why' | 'Steps'> {
   if (key.manager === 'AWS')
     return { Why: 'The server has not renewed it yet.', Steps: ['lockholm status --check'] };
   const { primary } = regionsOf(key);

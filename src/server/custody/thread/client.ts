@@ -9,18 +9,18 @@ import { messageOf, ServiceError } from '../../../base/errors.ts';
 import type { AccountId } from '../../../base/ids.ts';
 import { LruCache, MIB, smallValue } from '../../../base/lru-cache.ts';
 import { programFile } from '../../../base/program-file.ts';
-import { asParty, currentParty, SERVER } from '../../../base/scheduling/party.ts';
+import { asParty, currentParty, SERVER_PARTY } from '../../../base/scheduling/party.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { TlogError } from '../../../base/tlog/error.ts';
 import { PendingCalls } from '../../../base/wire/pending-calls.ts';
 import { RowError } from '../../platform/database/row-error.ts';
 import {
+  type ApiProcessCall,
+  type ApiProcessSources,
   type Calls,
   callsOf,
   type Failure,
   type FromThread,
-  type FrontCall,
-  type FrontSources,
   type Operations,
   type Outcome,
   type Part,
@@ -47,7 +47,7 @@ interface Running extends Pick<ThreadOptions, 'signal'> {
 
 /** Starts the worker thread on demand, forwards questions to it, and serves its requests for data. */
 export class CustodyThread {
-  readonly #sources: FrontSources;
+  readonly #sources: ApiProcessSources;
   readonly #calls: Calls;
   readonly #questions = new PendingCalls<unknown>();
   /** The errors of the sources, so that a question fails with the original one. */
@@ -55,7 +55,7 @@ export class CustodyThread {
   #running: Running | undefined;
   #idle: NodeJS.Timeout | undefined;
 
-  constructor(sources: FrontSources) {
+  constructor(sources: ApiProcessSources) {
     this.#sources = sources;
     this.#calls = callsOf(sources);
   }
@@ -70,7 +70,7 @@ export class CustodyThread {
     input: Parameters<Operations[N]>[0],
   ): Promise<Awaited<ReturnType<Operations[N]>>> {
     clearTimeout(this.#idle);
-    this.#running ??= asParty(SERVER, () => this.#start());
+    this.#running ??= asParty(SERVER_PARTY, () => this.#start());
     const running = this.#running;
     const question = { is: 'question', party: currentParty(), account, name, input } as const;
     try {
@@ -126,7 +126,10 @@ export class CustodyThread {
     to.postMessage({ ...message, readings: readingsOf(this.#sources) } satisfies ToThread, []);
   }
 
-  async #serve({ is, id, name, args }: FrontCall, { worker, blockingPort, signal }: Running): Promise<void> {
+  async #serve(
+    { is, id, name, args }: ApiProcessCall,
+    { worker, blockingPort, signal }: Running,
+  ): Promise<void> {
     const to = is === 'call' ? worker : blockingPort;
     try {
       // Serve a blocking call at once. The thread can answer no other question until it has the reply.

@@ -19,13 +19,13 @@ type Added = 'viewer' | 'supposedLaws' | 'approvedActions' | 'isStopped' | 'what
  * The data sources on the main thread. None is optional, so that a new one is a type error until the worker
  * has it too.
  */
-export interface FrontSources {
+export interface ApiProcessSources {
   readonly all: Required<Omit<ReporterParts, Added | 'hsm'>>;
   readonly clusters: Required<ClusterParts>;
 }
 
 /** Returns the functions that the thread can call. Their arguments and results MUST be plain data. */
-export function callsOf({ all, clusters }: FrontSources) {
+export function callsOf({ all, clusters }: ApiProcessSources) {
   const { rows, journal, tree } = all;
   return {
     ...clusters,
@@ -106,7 +106,7 @@ export interface Question {
   readonly input: unknown;
 }
 
-export interface FrontCall {
+export interface ApiProcessCall {
   readonly is: 'call' | 'blocking call';
   readonly id: number;
   readonly party: string;
@@ -125,7 +125,7 @@ export interface Part {
  * Returns the small values that the report reads often. Each message to the worker carries their current
  * values.
  */
-export const readingsOf = ({ all }: FrontSources) => ({
+export const readingsOf = ({ all }: ApiProcessSources) => ({
   now: all.now(),
   sessionKeysSince: all.sessionKeysSince(),
   isDevFolder: all.isDevFolder(),
@@ -134,4 +134,4 @@ export const readingsOf = ({ all }: FrontSources) => ({
 export type Readings = ReturnType<typeof readingsOf>;
 
 export type ToThread = (Question | Outcome | Part) & { readonly readings: Readings };
-export type FromThread = FrontCall | Outcome;
+export type FromThread = ApiProcessCall | Outcome;

@@ -10,9 +10,9 @@ import type { DamagedRow } from '../../platform/database/damage.ts';
 import type { ReadTable, Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { Clusters } from '../collect/hsms/clusters.ts';
 import type { ServerSources } from '../tenant/sources.ts';
-import type { Calls, FrontSources, Readings, ThreadOptions } from './messages.ts';
+import type { ApiProcessSources, Calls, Readings, ThreadOptions } from './messages.ts';
 
-export interface FrontCalls {
+export interface ApiProcessCalls {
   /** Returns a function that yields the value from the main thread's latest message. */
   reading<N extends keyof Readings>(name: N): () => Readings[N];
   later<N extends keyof Calls>(
@@ -25,13 +25,13 @@ export interface FrontCalls {
 }
 
 export function remoteSources(
-  front: FrontCalls,
+  apiProcess: ApiProcessCalls,
   { isNode, otherMachine, moreMachines }: ThreadOptions,
 ): ServerSources {
-  const { reading, later, blocking } = front;
+  const { reading, later, blocking } = apiProcess;
   const now = reading('now');
-  const rows = remoteRows(front);
-  const clusters: FrontSources['clusters'] = {
+  const rows = remoteRows(apiProcess);
+  const clusters: ApiProcessSources['clusters'] = {
     rows,
     now,
     otherMachine,
@@ -45,7 +45,7 @@ export function remoteSources(
     serverBackups: later('serverBackups'),
     recordExports: later('recordExports'),
   };
-  const all: FrontSources['all'] & Pick<ServerSources['all'], 'hsm'> = {
+  const all: ApiProcessSources['all'] & Pick<ServerSources['all'], 'hsm'> = {
     rows,
     now,
     isNode,
@@ -91,7 +91,7 @@ export function remoteSources(
 const refuse = (): Promise<never> =>
   Promise.reject(new Error('the custody thread supports only get, scan and tallies'));
 
-function remoteRows({ later }: FrontCalls): Rows {
+function remoteRows({ later }: ApiProcessCalls): Rows {
   /**
    * Every read goes to the main thread. This cache only keeps an unchanged row the same object, so that its
    * policies are compiled once.

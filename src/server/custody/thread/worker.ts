@@ -25,7 +25,7 @@ import type {
   ThreadOptions,
   ToThread,
 } from './messages.ts';
-import { type FrontCalls, remoteSources } from './remote-sources.ts';
+import { type ApiProcessCalls, remoteSources } from './remote-sources.ts';
 
 const port = assertDefined(parentPort ?? undefined, 'port');
 const options = workerData as ThreadOptions;
@@ -36,7 +36,7 @@ const send = (message: FromThread): void => port.postMessage(message);
  * Maps errors to the main thread's failures that caused them, so that the original error can be rethrown
  * there.
  */
-const frontFailures = new WeakMap<object, Failure>();
+const apiProcessFailures = new WeakMap<object, Failure>();
 let readings: Readings;
 
 function valueIn({ value, failure }: Outcome): never {
@@ -44,11 +44,11 @@ function valueIn({ value, failure }: Outcome): never {
   const { kind, message } = failure;
   const error =
     kind === 'row' ? new RowError(message) : kind ? new TlogError(kind, message) : new Error(message);
-  frontFailures.set(error, failure);
+  apiProcessFailures.set(error, failure);
   throw error;
 }
 
-const front: FrontCalls = {
+const apiProcess: ApiProcessCalls = {
   reading: (name) => () => readings[name],
   later:
     (name) =>
@@ -66,7 +66,7 @@ const front: FrontCalls = {
     },
 };
 
-const sources = remoteSources(front, options);
+const sources = remoteSources(apiProcess, options);
 const reporter = new Reporter(sources.all);
 const ofOperator: Partial<Operations> = {
   ...custodyApi(sources.all, reporter),
@@ -94,7 +94,7 @@ async function answer({ id, account, name, input }: Question): Promise<void> {
 function failureOf(error: unknown): Failure {
   if (error instanceof ServiceError)
     return { of: 'service', code: error.code, message: error.wireMessage, fault: error.fault };
-  return frontFailures.get(error as object) ?? { of: 'thread', error };
+  return apiProcessFailures.get(error as object) ?? { of: 'thread', error };
 }
 
 port.on('message', (message: ToThread) => {

@@ -28,9 +28,9 @@ export const ACCEPTED_ROW = 'rows-accepted';
  * The writes that recovery mode allows. `BeginNewLog` is included because accepting rows may need
  * cosignatures from witnesses, which may need a new log first.
  */
-const ALLOWED_WHILE_HELD = ['StartScrub', 'PutBackRows', 'AcceptRows', 'BeginNewLog'];
+const ALLOWED_IN_RECOVERY_MODE = ['StartScrub', 'PutBackRows', 'AcceptRows', 'BeginNewLog'];
 
-interface HeldCall {
+interface RecoveryModeCall {
   readonly caller: Pick<PipelineCall['caller'], 'type'>;
   readonly bound: { readonly operation: Pick<PipelineCall['bound']['operation'], 'name' | 'readOnly'> };
 }
@@ -39,8 +39,8 @@ interface HeldCall {
  * Throws RefusedRowError unless recovery mode allows the call. A server that started with refused rows may
  * have them in memory, so it only lets the operator read, repair and accept.
  */
-export function requireAllowedWhileHeld({ caller, bound: { operation } }: HeldCall): void {
-  if (caller.type === 'Operator' && (operation.readOnly || ALLOWED_WHILE_HELD.includes(operation.name)))
+export function requireAllowedInRecoveryMode({ caller, bound: { operation } }: RecoveryModeCall): void {
+  if (caller.type === 'Operator' && (operation.readOnly || ALLOWED_IN_RECOVERY_MODE.includes(operation.name)))
     return;
   throw new RefusedRowError('the server is in recovery mode because of refused rows: run lockholm recover');
 }

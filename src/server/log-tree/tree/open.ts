@@ -6,7 +6,7 @@ import type { RetentionRules } from '../../platform/audit/retention.ts';
 import { treeTable } from '../../platform/audit/tree-rows.ts';
 import type { Store } from '../../platform/database/contract.ts';
 import { openRows } from '../../platform/database/rows.ts';
-import type { FrontRows, RowAuthenticator } from '../../platform/database/rows-contract.ts';
+import type { ApiProcessRows, RowAuthenticator } from '../../platform/database/rows-contract.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import type { BundleStore } from './bundle-store.ts';
@@ -18,7 +18,7 @@ import { ServerTree } from './tree.ts';
 
 interface TreeStart extends StartContext, Pick<TreeParts, 'engine' | 'historyFile'> {
   readonly backedUp: () => Promise<unknown>;
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   readonly store: Store;
   readonly bundles: BundleStore;
   readonly authenticator: RowAuthenticator;
@@ -32,11 +32,11 @@ export interface OpenTree {
 }
 
 /** Opens the tree. Checkpoints are signed only on demand until the caller starts `lead`. */
-export async function openServerTree(front: TreeStart): Promise<OpenTree> {
-  const { live, log, closing, store, events } = front;
-  const { rows, engine, authenticator, bundles } = front;
+export async function openServerTree(apiProcess: TreeStart): Promise<OpenTree> {
+  const { live, log, closing, store, events } = apiProcess;
+  const { rows, engine, authenticator, bundles } = apiProcess;
   const leaves = new Leaves(events.journal);
-  closing.defer(front.audit.watchEntries(leaves.add));
+  closing.defer(apiProcess.audit.watchEntries(leaves.add));
   const treeRows = await openRows(store, authenticator, { cacheRows: 1, damage: rows.damage });
   const tree = new ServerTree({
     ...events,
@@ -45,8 +45,8 @@ export async function openServerTree(front: TreeStart): Promise<OpenTree> {
     treeRows,
     tiles: new Tiles({ rows: treeRows, store: bundles, leaves, log }),
     engine,
-    historyFile: front.historyFile,
-    backedUp: front.backedUp,
+    historyFile: apiProcess.historyFile,
+    backedUp: apiProcess.backedUp,
     witnesses: () => live.current.witnesses,
     proxies: proxiesIn(live.current),
     report: (error) => log.warn('the tree of the log needs attention', { error }),

@@ -116,9 +116,9 @@ export class Tiles {
    * Stores a bundle from a backup copy. Returns false, and stores nothing, if the bytes have the wrong hash.
    */
   async putBack({ sha256 }: Bundle, bytes: Buffer): Promise<boolean> {
-    const isRight = hash('sha256', bytes) === sha256;
-    if (isRight) await this.#parts.store.write(sha256, bytes);
-    return isRight;
+    const isCorrect = hash('sha256', bytes) === sha256;
+    if (isCorrect) await this.#parts.store.write(sha256, bytes);
+    return isCorrect;
   }
 
   /**
@@ -176,9 +176,9 @@ export class Tiles {
     const tiles = await this.#tilesFromJournal(firstLeaf(record, number));
     const above = await (await this.open(record)).tile(2, Math.floor(number / TILE_WIDTH));
     const root = above.subarray((number % TILE_WIDTH) * HASH_SIZE).subarray(0, HASH_SIZE);
-    const isRight = tiles !== undefined && rootOf(assertDefined(tiles.at(-1), 'tile')).equals(root);
-    this.onDamage?.(number, isRight);
-    return isRight ? this.#store(record, number, tiles) : {};
+    const isCorrect = tiles !== undefined && rootOf(assertDefined(tiles.at(-1), 'tile')).equals(root);
+    this.onDamage?.(number, isCorrect);
+    return isCorrect ? this.#store(record, number, tiles) : {};
   }
 
   async #store(record: TreeRecord, number: number, tiles: readonly Buffer[]): Promise<RowsChange> {
@@ -216,10 +216,10 @@ export class Tiles {
   async #rebuild({ first, sha256 }: Bundle): Promise<Buffer | undefined> {
     const { store } = this.#parts;
     const bytes = encodeBundle((await this.#tilesFromJournal(first)) ?? []);
-    const isRight = hash('sha256', bytes) === sha256;
-    if (isRight) await store.write(sha256, bytes);
-    this.onDamage?.(Math.floor(first / BUNDLE_LEAVES), isRight);
-    return isRight ? bytes : undefined;
+    const isCorrect = hash('sha256', bytes) === sha256;
+    if (isCorrect) await store.write(sha256, bytes);
+    this.onDamage?.(Math.floor(first / BUNDLE_LEAVES), isCorrect);
+    return isCorrect ? bytes : undefined;
   }
 
   /**

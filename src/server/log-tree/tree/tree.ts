@@ -162,10 +162,10 @@ export class ServerTree implements LogTree {
             await this.#step(journal.size, true);
         });
     });
-    const upkeep = repeatSerially({ tickMs: this.#intervalMs, report }, signal, () =>
+    const bucketMaintenance = repeatSerially({ tickMs: this.#intervalMs, report }, signal, () =>
       this.#keepTiles(signal),
     );
-    return () => Promise.all([rounds, upkeep]);
+    return () => Promise.all([rounds, bucketMaintenance]);
   };
 
   /** Resolves when no work is running any more. */

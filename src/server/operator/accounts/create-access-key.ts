@@ -87,7 +87,7 @@ async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account
   const time = await clockGuard.trustedTime(clock.now());
   const { recipient, announced } = recipientAt(stored?.value, time);
   if (stored !== undefined && recipient !== undefined) {
-    await refuseThiefsRecipient(rows, account, recipient, time);
+    await requireConfirmedRecipient(rows, account, recipient, time);
     return { stored, recipient };
   }
   const advice = announced
@@ -100,7 +100,7 @@ async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account
  * Rejects an unconfirmed recipient after a compromise. An attacker who can act in the account can set its
  * recipient, and would then receive the new key.
  */
-async function refuseThiefsRecipient(
+async function requireConfirmedRecipient(
   rows: Rows,
   id: string,
   recipient: string,

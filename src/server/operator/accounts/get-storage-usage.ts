@@ -78,8 +78,8 @@ export const getStorageUsage = ({ rows, store, ledger }: OperatorParts) =>
       const wanted = await Array.fromAsync(accounts, ({ value }) => value);
       if (AccountId !== undefined && wanted.length === 0) throw noSuchAccount(AccountId);
       const usage = new Map((await store.usage(AccountId)).map((each) => [each.account, each]));
-      const cut = await store.cut();
-      const bucketsOf = bucketsIn(await cut.ledger().finally(() => cut.close()));
+      const readSnapshot = await store.readSnapshot();
+      const bucketsOf = bucketsIn(await readSnapshot.ledger().finally(() => readSnapshot.close()));
       const Accounts = wanted.map((account) => {
         const used = usage.get(account.id) ?? noAmounts();
         const { bytes, processes } = limitsOf({ account, isAlone: all.length === 1 });

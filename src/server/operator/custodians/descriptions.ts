@@ -11,12 +11,12 @@ import type { JsonObject } from '../../../base/text/json.ts';
 import {
   type CoveredAction,
   coveredActions,
-  quorumInWords,
+  quorumText,
   type Rules,
 } from '../../../verify/approvals/rules.ts';
 import { keyOfStored } from '../../settings/table.ts';
 
-export const rulesInWords = ({
+export const rulesText = ({
   people,
   actions,
   maxNoticeDelayDays,
@@ -29,7 +29,7 @@ export const rulesInWords = ({
   ...Object.entries(coveredActions).map(([action, what]) => {
     const quorum = actions[action as CoveredAction];
     return quorum
-      ? `With the approval of ${quorumInWords(quorum)}, a requester may ${what}.`
+      ? `With the approval of ${quorumText(quorum)}, a requester may ${what}.`
       : `It is forbidden to ${what}.`;
   }),
   maxNoticeDelayDays === 0
@@ -39,7 +39,7 @@ export const rulesInWords = ({
   ...(cosignatures === undefined ? [] : [`An approved action waits for ${cosignatures} of the witnesses.`]),
 ];
 
-export const settingsInWords = (settings: JsonObject = {}): readonly string[] =>
+export const settingsText = (settings: JsonObject = {}): readonly string[] =>
   Object.keys(settings)
     .sort()
     .map((key) => {
@@ -58,7 +58,7 @@ const withFingerprint = ({ content = '', ...rest }: IssuerFile) => ({
 });
 
 /** Returns the sentences that a change removes and adds. */
-export const changesInWords = (before: readonly string[], after: readonly string[]): readonly string[] => [
+export const changesText = (before: readonly string[], after: readonly string[]): readonly string[] => [
   ...before.filter((line) => !after.includes(line)).map((line) => `No longer: ${line}`),
   ...after.filter((line) => !before.includes(line)).map((line) => `From now on: ${line}`),
 ];

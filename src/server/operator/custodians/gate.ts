@@ -20,7 +20,7 @@ import type { JsonObject } from '../../../base/text/json.ts';
 import { type ApprovedAction, REQUEST_DAYS, type Statement } from '../../../verify/approvals/actions.ts';
 import { accountProblem, isSingleAccount } from '../../../verify/approvals/approved-operations.ts';
 import { quorumFor, refused } from '../../../verify/approvals/quorum.ts';
-import { quorumInWords } from '../../../verify/approvals/rules.ts';
+import { quorumText } from '../../../verify/approvals/rules.ts';
 import { ensureIdentity } from '../../log-tree/identity.ts';
 import type { ServerTree } from '../../log-tree/tree/tree.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
@@ -325,7 +325,7 @@ export const noCustodians = (): ServiceError =>
 
 function neededFor({ coverage }: CoveredOperation, stored: Stored<RulesRecord> | undefined): string {
   if (stored === undefined) return 'everyone in the rules';
-  const quorum = `${quorumInWords(quorumFor(stored.value.rules, coverage.action))} besides the requester`;
+  const quorum = `${quorumText(quorumFor(stored.value.rules, coverage.action))} besides the requester`;
   return coverage.newRules === undefined ? quorum : `${quorum}, and of everyone with a new key`;
 }
 

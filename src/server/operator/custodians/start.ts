@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
-import type { FrontRows } from '../../platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../platform/database/rows-contract.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import { type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import type { Domain } from '../../rotation/domain-keys/domain.ts';
@@ -44,7 +44,7 @@ export interface OpenCustodians extends CustodianParts {
  */
 export async function openCustodians(
   { live, log }: StartContext,
-  rows: FrontRows,
+  rows: ApiProcessRows,
   domain: Domain,
   events: EventParts,
   roots: string | undefined,

@@ -9,13 +9,13 @@ import { listIfExists } from '../../../base/files/missing-files.ts';
 import { isLoopback } from '../../../base/net/loopback.ts';
 import { processUser } from '../../../base/processes/process-user.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
-import { PULLED_COPY, REPLACED_DATA } from '../../../custody/names.ts';
-import { hasKeyInClearIn, openingSlots, otherSeals, type SealState } from '../../../keys/seal/state.ts';
+import { OFF_SITE_BACKUP, REPLACED_DATA } from '../../../custody/names.ts';
+import { hasPlaintextKeyIn, openingSlots, otherSeals, type SealState } from '../../../keys/seal/state.ts';
 import { type BackupFacts, type BackupRecord, listBackups, type RemoteImages } from '../../backup/record.ts';
 import { RESTORE_ROW, restoreTable } from '../../backup/restore/suspension.ts';
 import type { KnownBackup, Machine } from '../../custody/collect/sources.ts';
 import { declarationsIn } from '../../custody/records/declarations.ts';
-import { findPulledCopy } from '../../custody/records/off-site-backup.ts';
+import { findOffSiteBackup } from '../../custody/records/off-site-backup.ts';
 import { moveOffMachine, ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../custody/text/seal-steps.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -75,18 +75,18 @@ function withRecoveryCopy(state: SealState): SealState {
  * Whether a slot can unseal automatically, which is true of all but a quorum. A command or a PKCS#11 token is
  * stolen with the machine, as a file is.
  */
-const opensUnattended = ({ Kind }: { readonly Kind: string }): boolean => Kind !== 'quorum';
+const unsealsAutomatically = ({ Kind }: { readonly Kind: string }): boolean => Kind !== 'quorum';
 
 async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
   const found = await Promise.all(
     [state, ...otherSeals(state)].map(({ Path }) => Path === RECOVERY_COPY || canOpen(Path)),
   );
-  const needsQuorum = !openingSlots(state).some(opensUnattended);
+  const needsQuorum = !openingSlots(state).some(unsealsAutomatically);
   const steps = earlierSealSteps(state, data);
   return {
     ...describeSlots(state),
     isThere: found.includes(true) && !needsQuorum,
-    inDataFolder: hasKeyInClearIn(data, state),
+    inDataFolder: hasPlaintextKeyIn(data, state),
     ...(steps.length > 0 && { earlierSealSteps: steps }),
     ...(needsQuorum && { needsQuorum }),
   };
@@ -103,7 +103,7 @@ function sealOnKeyHost(state: SealState, names: readonly string[], isInRecovery:
       .map((name) => moveOffMachine(`DATA_FOLDER/${quoteForShell(name)}`)),
     ...(isInRecovery ? [TAKE_RECOVERY_FOLDER] : []),
   ];
-  const needsQuorum = steps.length === 0 && !openingSlots(state).some(opensUnattended);
+  const needsQuorum = steps.length === 0 && !openingSlots(state).some(unsealsAutomatically);
   return {
     ...describeSlots(state),
     isOnKeyHost: true,
@@ -138,8 +138,10 @@ function earlierSealSteps(state: SealState, data: string): readonly string[] {
   };
   const removed = state.RemovedSlots.filter(({ Generation }) => Generation === state.Generation);
   return [
-    ...otherSeals(state).flatMap(({ Path, Slots }) => (Slots.some(opensUnattended) ? removal(Path) : [])),
-    ...(removed.some(opensUnattended) ? [ROTATE_SEAL] : []),
+    ...otherSeals(state).flatMap(({ Path, Slots }) =>
+      Slots.some(unsealsAutomatically) ? removal(Path) : [],
+    ),
+    ...(removed.some(unsealsAutomatically) ? [ROTATE_SEAL] : []),
   ];
 }
 
@@ -160,7 +162,11 @@ type Copy = BackupRecord & Pick<KnownBackup, 'holders'>;
 /** Returns the records of the backups, and of the copies that the server has not written as backups. */
 async function listCopies(rows: Rows, data: string): Promise<readonly Copy[]> {
   const backups = (await listBackups(rows)).map(({ value }) => value);
-  return [...backups, ...(await replacedData(rows, data, backups)), ...(await pulledCopy(rows, backups))];
+  return [
+    ...backups,
+    ...(await replacedData(rows, data, backups)),
+    ...(await describeOffSiteBackup(rows, backups)),
+  ];
 }
 
 /**
@@ -173,15 +179,23 @@ async function replacedData(rows: Rows, data: string, backups: readonly BackupRe
   const completed = (await rows.get(restoreTable, RESTORE_ROW))?.value.started;
   const created = await earliestTime(rows, completed ?? 0);
   const times = { created, ...(completed !== undefined && { completed }) };
-  return [{ id: REPLACED_DATA, path, status: 'Complete', ...times, holds: await everHeld(rows, backups) }];
+  return [
+    {
+      id: REPLACED_DATA,
+      path,
+      status: 'Complete',
+      ...times,
+      holds: await allKeysAndClustersEver(rows, backups),
+    },
+  ];
 }
 
 /**
  * Describes the off-site backup that another machine pulls. It counts as having everything that any
  * repository had during its retention.
  */
-async function pulledCopy(rows: Rows, backups: readonly BackupRecord[]): Promise<Copy[]> {
-  const copy = findPulledCopy(await declarationsIn(rows));
+async function describeOffSiteBackup(rows: Rows, backups: readonly BackupRecord[]): Promise<Copy[]> {
+  const copy = findOffSiteBackup(await declarationsIn(rows));
   if (copy === undefined) return [];
   const { holders, since, erasedBy } = copy;
   const remoteImages: Record<string, RemoteImages> = {};
@@ -198,11 +212,11 @@ async function pulledCopy(rows: Rows, backups: readonly BackupRecord[]): Promise
   }
   return [
     {
-      id: PULLED_COPY,
+      id: OFF_SITE_BACKUP,
       path: '',
       status: 'Complete',
       created: since || (await earliestTime(rows, Infinity)),
-      holds: { ...(await everHeld(rows, backups)), remoteImages },
+      holds: { ...(await allKeysAndClustersEver(rows, backups)), remoteImages },
       holders,
       ...(erasedBy && { deleted: { time: erasedBy.from, how: 'declared', eventId: erasedBy.event } }),
     },
@@ -213,7 +227,7 @@ const earliestTime = async (rows: Rows, latest: number): Promise<number> =>
   (await listAccounts(rows)).reduce((first, each) => Math.min(first, each.created), latest);
 
 /** Returns the domain keys and the HSM clusters that the server has had at any time. */
-async function everHeld(rows: Rows, backups: readonly BackupRecord[]): Promise<BackupFacts> {
+async function allKeysAndClustersEver(rows: Rows, backups: readonly BackupRecord[]): Promise<BackupFacts> {
   const hsmImages: Record<string, boolean> = {};
   // The records also name clusters that have no row any more, and show whether the seal could ever unlock
   // one.

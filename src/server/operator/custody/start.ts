@@ -11,7 +11,7 @@ import { withNodes } from '../../custody/collect/machines/node-hosts.ts';
 import { declarationsIn, suppliedIssuersOf } from '../../custody/records/declarations.ts';
 import { readKeyHosts } from '../../custody/records/key-hosts.ts';
 import { CustodyThread } from '../../custody/thread/client.ts';
-import type { FrontSources } from '../../custody/thread/messages.ts';
+import type { ApiProcessSources } from '../../custody/thread/messages.ts';
 import { gapWarnings } from '../../history/gaps.ts';
 import { newLogWarnings } from '../../log-tree/identity.ts';
 import { rowWarnings } from '../../log-tree/operations/refused-rows.ts';
@@ -56,10 +56,11 @@ const CORRUPTION_WARNING =
 export type ServerCustody = Awaited<ReturnType<typeof startCustody>>;
 
 /** Connects the report with the service `lockholm`, and returns it for the operator. */
-export async function startCustody(front: CustodyStart, server: ServerFacts) {
-  const keyHosts = async () => readKeyHosts(front.rows, await observeSeal({ ...front, seal: server.seal }));
-  const thread = new CustodyThread(await sourcesOf(front, server, { rows: front.rows, keyHosts }));
-  const { questions } = await front.host.use(lockholmService);
+export async function startCustody(apiProcess: CustodyStart, server: ServerFacts) {
+  const keyHosts = async () =>
+    readKeyHosts(apiProcess.rows, await observeSeal({ ...apiProcess, seal: server.seal }));
+  const thread = new CustodyThread(await sourcesOf(apiProcess, server, { rows: apiProcess.rows, keyHosts }));
+  const { questions } = await apiProcess.host.use(lockholmService);
   questions.connect((account, name, input) => thread.answer(account, name, input as never) as never);
   const api: SharedApi = {
     AskCustody: (input) => thread.answer(undefined, 'AskCustody', input),
@@ -75,19 +76,19 @@ export async function startCustody(front: CustodyStart, server: ServerFacts) {
 }
 
 async function sourcesOf(
-  front: CustodyStart,
+  apiProcess: CustodyStart,
   server: ServerFacts,
   register: RegisterParts,
-): Promise<FrontSources> {
-  const { settings, clock, rows, domain, audit, host, isNode } = front;
+): Promise<ApiProcessSources> {
+  const { settings, clock, rows, domain, audit, host, isNode } = apiProcess;
   const { data } = settings;
   const cloudHsm = await host.use(cloudHsmService);
   const { s3 } = await host.use(s3Service);
   const { materials } = await host.use(kmsService);
   const readings = new ReportReadings(cloudHsm);
-  const isCorrupt = () => front.store.damage() !== undefined;
+  const isCorrupt = () => apiProcess.store.damage() !== undefined;
   const backups = () =>
-    knownBackups(rows, settings, isCorrupt() || front.scrub.pruningStopped() !== undefined);
+    knownBackups(rows, settings, isCorrupt() || apiProcess.scrub.pruningStopped() !== undefined);
   const now = () => clock.now();
   const machine = async () => ({
     ...(await readSharedMachines(register)),
@@ -98,7 +99,7 @@ async function sourcesOf(
       isNode,
     )),
   });
-  const clusters: FrontSources['clusters'] = {
+  const clusters: ApiProcessSources['clusters'] = {
     rows,
     now,
     machine,
@@ -113,7 +114,7 @@ async function sourcesOf(
     weakenQuorum: (cluster) => weakenQuorum(cluster, cloudHsm.host),
     recordExports: (cluster) => readings.read(cluster),
   };
-  const all: FrontSources['all'] = {
+  const all: ApiProcessSources['all'] = {
     rows,
     now,
     async machine() {
@@ -141,7 +142,7 @@ async function sourcesOf(
     isDevFolder: () => domain.inForce.isDev,
     suppliedIssuers: () => suppliedIssuersOf(server.issuerFiles()),
     warnings: async () => [
-      ...(await rowWarnings(front.freshRows, rows)),
+      ...(await rowWarnings(apiProcess.freshRows, rows)),
       ...(await newLogWarnings(rows)),
       ...(await gapWarnings(rows)),
       ...(isCorrupt() ? [CORRUPTION_WARNING] : []),
@@ -157,7 +158,7 @@ async function sourcesOf(
     permissionsChangedAt: audit.permissionsChangedAt,
     checksNoSignatures: () => settings.dev,
     journal: audit.journal,
-    tree: front.tree,
+    tree: apiProcess.tree,
   };
   return { all, clusters };
 }

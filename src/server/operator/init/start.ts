@@ -3,7 +3,7 @@
 import type { Region } from '../../../base/ids.ts';
 import type { Suspension } from '../../backup/restore/suspension.ts';
 import type { Pipeline } from '../../platform/api/pipeline.ts';
-import type { FrontRows } from '../../platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../platform/database/rows-contract.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
 import { noHistory, storedHistory } from '../../platform/service/init/history.ts';
 import type { StartContext } from '../../settings/start-context.ts';
@@ -13,7 +13,7 @@ import { loadRules } from '../custodians/gate.ts';
 
 interface InitStart extends Pick<StartContext, 'settings' | 'log' | 'clock'> {
   readonly ensureAccount: EnsureAccount;
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   readonly pipeline: Pipeline;
   readonly host: ServiceHost;
   readonly region: Region;
@@ -27,14 +27,14 @@ interface InitStart extends Pick<StartContext, 'settings' | 'log' | 'clock'> {
  * Creates the resources in the init file, if there is one, through the request pipeline. Rejects with
  * InitError.
  */
-export async function applyInitFile(front: InitStart): Promise<void> {
-  const { init } = front.settings;
+export async function applyInitFile(apiProcess: InitStart): Promise<void> {
+  const { init } = apiProcess.settings;
   if (init === null) return;
   // Custodians may be appointed while a node waits, so the node checks for them after it has the lock.
-  await front.exclusively('init-lock', () => applyIfAllowed(init, front));
+  await apiProcess.exclusively('init-lock', () => applyIfAllowed(init, apiProcess));
 }
 
-async function applyIfAllowed(file: string, front: InitStart): Promise<void> {
+async function applyIfAllowed(file: string, apiProcess: InitStart): Promise<void> {
   const {
     settings: { dev },
     log,
@@ -44,10 +44,10 @@ async function applyIfAllowed(file: string, front: InitStart): Promise<void> {
     pipeline,
     host,
     region,
-  } = front;
+  } = apiProcess;
   // An init file acts as the root of any account, so it could open a tenant's data to another.
-  if ((await loadRules(front.custodians)) !== undefined) return;
-  if (front.suspension.accounts.length > 0)
+  if ((await loadRules(apiProcess.custodians)) !== undefined) return;
+  if (apiProcess.suspension.accounts.length > 0)
     return log.warn('the init file is not applied while accounts are suspended');
   // These modules are slow to load, and most servers have no init file.
   const [{ applyInit }, { readInit }] = await Promise.all([import('./apply.ts'), import('./file.ts')]);

@@ -13,7 +13,7 @@ import {
   type ValueOf,
 } from '../../../base/aws/operator-shapes.ts';
 import { type Engine, EngineError } from '../../../keys/engine/protocol/messages.ts';
-import { hasKeyInClearIn, sealShape } from '../../../keys/seal/state.ts';
+import { hasPlaintextKeyIn, sealShape } from '../../../keys/seal/state.ts';
 import { backupStatusShape } from '../../backup/status.ts';
 import type { Declared } from '../../custody/records/declarations.ts';
 import { checkpointShape, describeCheckpoint } from '../../log-tree/operations/tree.ts';
@@ -233,7 +233,7 @@ export const getStatus = (parts: OperatorParts) =>
         Seal: {
           Kind: seal.Slots.map(({ Kind }) => Kind).join(' or '),
           Path: seal.Path,
-          BesideData: hasKeyInClearIn(server.data, seal),
+          BesideData: hasPlaintextKeyIn(server.data, seal),
         },
         SealState: seal,
         ...(server.sandbox && { Sandbox: await server.sandbox() }),
@@ -287,7 +287,7 @@ async function describeDomain(engine: Engine): Promise<Pick<Status, 'Sealed' | '
 }
 
 async function describeNodes({ name, election }: NonNullable<ServerFacts['node']>) {
-  const { nodes, leader, time } = await election.readRoster();
+  const { nodes, leader, time } = await election.readMembership();
   return nodes.map(({ id, value }) => {
     const state = value.isClockOff ? 'wrong clock' : id === leader?.id ? 'leader' : 'running';
     return {

@@ -114,7 +114,7 @@ export class JournalBudget {
     const perDay = this.#parts.bytesPerDay();
     const key = `${partyOf(call)} ${admission} ${perDay}`;
     const ofParty = this.#ofParties.getOrCreate(key, () => dailyBucket(perDay));
-    if (isStranger(caller)) return [ofParty];
+    if (isUnsignedCaller(caller)) return [ofParty];
     const principal = principalKeyOf(caller);
     return [
       ofParty,
@@ -141,7 +141,7 @@ export class JournalBudget {
 const newUsage = (): Usage => ({ bytes: 0, decayedAt: 0, throttled: 0, warnedAt: 0 });
 
 /** Returns whether the caller's events are recorded in an account that gave it no credentials. */
-const isStranger = ({ type }: Caller): boolean => type === 'Anonymous' || type === 'WebIdentityUser';
+const isUnsignedCaller = ({ type }: Caller): boolean => type === 'Anonymous' || type === 'WebIdentityUser';
 
 /**
  * Returns the principal whose budget a caller uses. Sessions count as their role or user, because a caller
@@ -155,7 +155,7 @@ export const principalKeyOf = ({ session, principalId, account }: Caller): strin
  * count separately from its own principals.
  */
 export const partyOf = ({ account, caller }: Sender): string =>
-  isStranger(caller) ? `${account} (${caller.type})` : account;
+  isUnsignedCaller(caller) ? `${account} (${caller.type})` : account;
 
 /** Creates a token bucket for a daily budget. One hour's worth of bytes can be spent at once. */
 const dailyBucket = (bytes: number): TokenBucket =>

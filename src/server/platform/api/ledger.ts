@@ -25,10 +25,17 @@ import { addAmounts, entriesOf, noAmounts } from '../database/charges.ts';
 import type { Amounts, LedgerEntry, Store } from '../database/contract.ts';
 import type { RowSpace } from '../database/row-space.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
-import { heldWithoutBlocks, type Limits, limitsOf, QuotaError, refusalOf, type Standing } from './limits.ts';
+import {
+  heldWithoutBlocks,
+  type Limits,
+  limitsOf,
+  QuotaError,
+  type QuotaState,
+  refusalOf,
+} from './limits.ts';
 
 export interface LedgerParts {
-  readonly store: Pick<Store, 'usage' | 'cut'>;
+  readonly store: Pick<Store, 'usage' | 'readSnapshot'>;
   readonly rows: Rows;
   readonly space: RowSpace;
   /** Whether the content of objects takes space on the same disk as the rows. */
@@ -170,9 +177,9 @@ export class Ledger {
 
   /** Returns the sums of some tables over all accounts. */
   async sumOf(tables: readonly { readonly name: string }[]): Promise<Amounts> {
-    const cut = await this.#parts.store.cut();
+    const readSnapshot = await this.#parts.store.readSnapshot();
     const sum = noAmounts();
-    for (const entry of await cut.ledger().finally(() => cut.close()))
+    for (const entry of await readSnapshot.ledger().finally(() => readSnapshot.close()))
       if (tables.some(({ name }) => name === entry.table)) addAmounts(sum, entry);
     return sum;
   }
@@ -201,7 +208,7 @@ export class Ledger {
     return { bytes: limitsOf(standing).bytes, isReached };
   }
 
-  async #recentStanding(account: string): Promise<Standing> {
+  async #recentStanding(account: string): Promise<QuotaState> {
     const tally = this.#tallyOf(account);
     if (isExpired(tally))
       await this.#queue.run(() => (isExpired(tally) ? this.#read(tally) : undefined), account);
@@ -293,7 +300,7 @@ export class Ledger {
     tally.pausedUntil = now + Math.min(PAUSE_FACTOR * (now - asked), MAX_PAUSE_MS);
   }
 
-  #standingOf({ used, reserved, account: id }: Tally, account: Account | undefined): Standing {
+  #standingOf({ used, reserved, account: id }: Tally, account: Account | undefined): QuotaState {
     const { space, hasContentOnDisk } = this.#parts;
     return {
       account,

@@ -25,7 +25,7 @@ export class QuotaError extends CodedError<'limit' | 'full'> {
 const DEFAULT_PROCESSES = 12;
 
 /** An account's limits and usage, and the server's free space. */
-export interface Standing {
+export interface QuotaState {
   readonly account: Pick<Account, 'storageLimit' | 'hsmLimit'> | undefined;
   readonly used: Amounts;
   /** The bytes of uploads in progress. */
@@ -49,14 +49,14 @@ export interface Limits {
 }
 
 /** Returns the limits that the operator has set, or else the defaults. */
-export function limitsOf({ account, isAlone }: Pick<Standing, 'account' | 'isAlone'>): Limits {
+export function limitsOf({ account, isAlone }: Pick<QuotaState, 'account' | 'isAlone'>): Limits {
   const { storageLimit = isAlone ? null : 'share', hsmLimit = isAlone ? null : DEFAULT_PROCESSES } =
     account ?? {};
   return { bytes: storageLimit ?? Number.POSITIVE_INFINITY, processes: hsmLimit ?? Number.POSITIVE_INFINITY };
 }
 
 /** Returns the bytes of rows and content that count towards the default share. */
-export const heldWithoutBlocks = ({ used, reserved, hasContentOnDisk }: Standing): number =>
+export const heldWithoutBlocks = ({ used, reserved, hasContentOnDisk }: QuotaState): number =>
   used.rowBytes + (hasContentOnDisk ? used.contentBytes + reserved : 0);
 
 const ADVICE = 'Delete unused resources, or ask the operator to raise the limit.';
@@ -67,7 +67,7 @@ const ADVICE = 'Delete unused resources, or ask the operator to raise the limit.
  * anonymous clients can also write to the account's buckets.
  */
 export function refusalOf(
-  standing: Standing,
+  standing: QuotaState,
   growth: Amounts,
   needed: number,
   isOwnCall = false,

@@ -55,7 +55,7 @@ interface Arrival extends Waiter {
 }
 
 /** Thrown to restart a call that had to wait for its row locks. It keeps the locks for the next attempt. */
-class Waited extends Error {}
+class WaitedForLocks extends Error {}
 
 /**
  * Runs external and internal calls. A call's result is returned only once its event is durable in the audit
@@ -83,7 +83,7 @@ export class Pipeline {
   });
   readonly #committer: Committer = {
     commit: (call, change) => this.#commit(call, change),
-    commitStep: async (call, change) => this.#parts.rows.commit(await this.#checkRights(call, change)),
+    commitStep: async (call, change) => this.#parts.rows.commit(await this.#checkPermissions(call, change)),
   };
   #unwritable: string | undefined;
 
@@ -285,7 +285,7 @@ export class Pipeline {
           call.restart();
           return await this.#run(call, input);
         } catch (error) {
-          if (!(error instanceof Waited)) throw error;
+          if (!(error instanceof WaitedForLocks)) throw error;
         }
       }
     };
@@ -318,9 +318,9 @@ export class Pipeline {
   async #commit(call: PipelineCall, change: RowsChange): Promise<EncodedEvent> {
     call.held ??= new Set();
     // If the call had to wait for a lock, another change came first, and what the call read may be stale.
-    if ((await this.#queues.take(call.held, change)) && call.repeatable) throw new Waited();
+    if ((await this.#queues.take(call.held, change)) && call.repeatable) throw new WaitedForLocks();
     // The credential's rows are added after the locks, because all calls of one credential share them.
-    const checked = await this.#checkRights(call, change);
+    const checked = await this.#checkPermissions(call, change);
     const event = this.#parts.encodeEvent(eventFacts(call));
     const { rows, ledger } = this.#parts;
     await (ledger?.commit({ ...checked, event }, atLimitOf(call.bound.service, call)) ??
@@ -332,7 +332,7 @@ export class Pipeline {
    * Rejects with ServiceError if the caller has lost its credential or its permission since the call began.
    * Otherwise returns the change, with the condition that the credential has not changed.
    */
-  async #checkRights(call: PipelineCall, change: RowsChange): Promise<RowsChange> {
+  async #checkPermissions(call: PipelineCall, change: RowsChange): Promise<RowsChange> {
     const unchanged = await this.#parts.checkCredential?.(call);
     await authoriseAgain(this.#parts.authorizer, call);
     return { ...change, expect: [...(change.expect ?? []), ...(unchanged?.expect ?? [])] };

@@ -15,12 +15,12 @@ import { toAccountOfRow } from '../database/charges.ts';
 import type { RowsChange } from '../database/rows-contract.ts';
 import { defineTable } from '../database/table.ts';
 import { entityArn, type User } from './directory/entity.ts';
-import { type Lineage, lineageOf } from './people.ts';
+import { type CredentialOrigin, credentialOriginOf } from './people.ts';
 
 /**
  * A stored access key. Keys that were created before `operatorCredential` was introduced lack that member.
  */
-export interface AccessKey extends Lineage {
+export interface AccessKey extends CredentialOrigin {
   readonly account: AccountId;
   /** The ARN of the account's root, or the ARN that the user had when the key was created. */
   readonly principal: string;
@@ -135,7 +135,7 @@ async function newAccessKey(
   const { token, secret } = await engine.call('createAccessKey', { binding });
   const value: AccessKey = {
     ...owner,
-    ...lineageOf(creator ?? { operatorCredential: accessKeyId }),
+    ...credentialOriginOf(creator ?? { operatorCredential: accessKeyId }),
     status: 'Active',
     created: clock.now(),
     token: Buffer.from(token).toString('base64'),
@@ -156,5 +156,5 @@ export const callerOf = (accessKeyId: string, key: AccessKey, user?: User): Call
     accessKeyId,
     // A root key whose creator was not recorded counts as the operator's.
     ...(key.type === 'Root' && { operatorCredential: accessKeyId }),
-    ...lineageOf(key),
+    ...credentialOriginOf(key),
   });

@@ -74,9 +74,9 @@ export const personId = ({ issuer, subject }: Pick<SignedInPerson, 'issuer' | 's
  * The origin of a credential. Every credential inherits these members from the caller that created it, and
  * passes them to the callers that it authenticates.
  */
-export type Lineage = Pick<Caller, 'operatorCredential' | 'person'>;
+export type CredentialOrigin = Pick<Caller, 'operatorCredential' | 'person'>;
 
-export const lineageOf = ({ operatorCredential, person }: Lineage): Lineage => ({
+export const credentialOriginOf = ({ operatorCredential, person }: CredentialOrigin): CredentialOrigin => ({
   ...(operatorCredential && { operatorCredential }),
   ...(person && { person }),
 });
@@ -84,7 +84,7 @@ export const lineageOf = ({ operatorCredential, person }: Lineage): Lineage => (
 /** Returns the row of the person from whom a credential derives, or undefined if there is no such person. */
 export const findPersonRow = async (
   rows: Rows,
-  { person }: Lineage,
+  { person }: CredentialOrigin,
 ): Promise<Stored<PersonRow> | undefined> => (person ? rows.get(personTable, personId(person)) : undefined);
 
 /** Whether the session derives from a person who has been removed since. `row` is from `findPersonRow`. */

@@ -11,7 +11,7 @@ import { parseAccountId, rootArn } from '../../../base/ids.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import { newAccessKeyId } from './access-keys.ts';
 import { entityArn, type Role, type User } from './directory/entity.ts';
-import { lineageOf } from './people.ts';
+import { credentialOriginOf } from './people.ts';
 import { SKEW_MS } from './sigv4/time.ts';
 
 /** Identifies the version of the token format. */
@@ -145,7 +145,7 @@ export function sessionCaller(claims: SessionClaims, source: Role | User | undef
     account,
     accessKeyId,
     session: claims,
-    ...lineageOf(claims),
+    ...credentialOriginOf(claims),
   };
   if (type === 'AssumedRole')
     return {

@@ -8,7 +8,7 @@ import type { Log } from '../../../base/log.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import { DATABASE_WAIT_MS, StoreError } from './contract.ts';
-import type { FrontRows } from './rows-contract.ts';
+import type { ApiProcessRows } from './rows-contract.ts';
 
 export const DATABASE_SILENT = 'the database does not answer';
 const IDLE_MS = 1000;
@@ -43,7 +43,7 @@ export class CatchUp {
   #isStopped = false;
 
   /** Also catches up every second until `stop`, so that an idle node reports an outage and its end. */
-  constructor(rows: Pick<FrontRows, 'refresh'>, log: Pick<Log, 'error' | 'info'>, waitMs: () => number) {
+  constructor(rows: Pick<ApiProcessRows, 'refresh'>, log: Pick<Log, 'error' | 'info'>, waitMs: () => number) {
     this.#read = coalesceRuns(() => rows.refresh());
     this.#log = log;
     this.#waitMs = waitMs;

@@ -199,7 +199,7 @@ export interface StoreScanOptions extends ScanOptions {
   readonly marksRefused?: true;
 }
 
-export interface CutFacts {
+export interface ReadSnapshotFacts {
   readonly position: string;
   /** The earliest position that the change feed can be read from. */
   readonly feedStart: string;
@@ -207,7 +207,7 @@ export interface CutFacts {
 }
 
 /** A read snapshot: a consistent view of the whole store at one position. */
-export interface StoreCut extends CutFacts {
+export interface ReadSnapshot extends ReadSnapshotFacts {
   /**
    * Returns the next page of all rows, or of those that changed after the position `since`, with version 0
    * for a deleted row. A changed row that corruption has made unreadable has its version, but no content
@@ -263,7 +263,7 @@ export interface Store {
    * Opens a read snapshot, while the store stays in use. The snapshot MUST include the writes that were
    * called before it, and none that are called after it. The caller closes it.
    */
-  cut(): Promise<StoreCut>;
+  readSnapshot(): Promise<ReadSnapshot>;
   /**
    * Checks that the database's structure is intact, so that scans find every row. The check begins after
    * this call, and takes time in proportion to the store. Reads and commits continue meanwhile; erasures

@@ -11,10 +11,10 @@
 import type { Log } from '../../../base/log.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { sumRowCounts } from './charges.ts';
-import type { Row, Store, StoreCut, TableName } from './contract.ts';
+import type { ReadSnapshot, Row, Store, TableName } from './contract.ts';
 import { lastRecount } from './recount.ts';
 import { decodeRow, notAuthentic } from './row-content.ts';
-import type { FrontRows, Stored } from './rows-contract.ts';
+import type { ApiProcessRows, Stored } from './rows-contract.ts';
 import type { Table } from './table.ts';
 
 /** The evidence for a deletion is missing or contradictory. The job MUST delete nothing, and may retry. */
@@ -40,8 +40,8 @@ export interface CountedSnapshot {
 }
 
 export interface DeletionGuardParts {
-  readonly store: Pick<Store, 'cut' | 'get' | 'verify' | 'damage'>;
-  readonly rows: Pick<FrontRows, 'findDamaged'>;
+  readonly store: Pick<Store, 'readSnapshot' | 'get' | 'verify' | 'damage'>;
+  readonly rows: Pick<ApiProcessRows, 'findDamaged'>;
   /** The rows that contradict the audit log. If there are any, the database may be older than the content. */
   readonly freshRows: { readonly refused: { readonly size: number } };
   readonly log: Pick<Log, 'error'>;
@@ -101,9 +101,9 @@ export class DeletionGuard {
   async read<Result>(work: (snapshot: CountedSnapshot) => Promise<Result>): Promise<Result> {
     const { store } = this.#parts;
     const recount = await this.#requireCounts();
-    const cut = await store.cut();
-    const result = await work({ scan: (table) => this.#scan(cut, table, recount) }).finally(() =>
-      cut.close(),
+    const readSnapshot = await store.readSnapshot();
+    const result = await work({ scan: (table) => this.#scan(readSnapshot, table, recount) }).finally(() =>
+      readSnapshot.close(),
     );
     // A recount takes its counts from the same index, so they are evidence only if that index is intact.
     const latest = await this.#requireCounts();
@@ -126,17 +126,21 @@ export class DeletionGuard {
     return recount;
   }
 
-  async *#scan<T>(cut: StoreCut, { name }: Table<T>, recount: string): AsyncGenerator<Stored<T>> {
+  async *#scan<T>(
+    readSnapshot: ReadSnapshot,
+    { name }: Table<T>,
+    recount: string,
+  ): AsyncGenerator<Stored<T>> {
     let found = 0;
     let lastId = Buffer.alloc(0);
-    for await (const row of this.#intactRows(cut, name)) {
+    for await (const row of this.#intactRows(readSnapshot, name)) {
       // A damaged index can repeat rows in the place of others, so a row counts only if its id ascends.
       const id = Buffer.from(row.id);
       if (id.compare(lastId) > 0) [found, lastId] = [found + 1, id];
       yield decodeRow<T>(row);
       await yieldIfDue();
     }
-    const entries = (await cut.ledger()).filter(({ table }) => table === name);
+    const entries = (await readSnapshot.ledger()).filter(({ table }) => table === name);
     const counted = sumRowCounts(entries);
     if (found === counted) return;
     const { store } = this.#parts;
@@ -150,8 +154,12 @@ export class DeletionGuard {
     });
   }
 
-  async *#intactRows(cut: StoreCut, table: TableName): AsyncGenerator<Row> {
-    for (let page = await cut.nextOf(table); page.length > 0; page = await cut.nextOf(table)) {
+  async *#intactRows(readSnapshot: ReadSnapshot, table: TableName): AsyncGenerator<Row> {
+    for (
+      let page = await readSnapshot.nextOf(table);
+      page.length > 0;
+      page = await readSnapshot.nextOf(table)
+    ) {
       const [damaged, ...more] = await this.#parts.rows.findDamaged(page);
       if (damaged !== undefined) throw notAuthentic(damaged, more);
       yield* page;

@@ -22,12 +22,12 @@ const canBeAuthentic = ({ version }: MacFacts): boolean => Number.isSafeInteger(
  * size.
  */
 export function engineAuthenticator(engine: Engine): LogAuthenticator {
-  const macs = new QuestionBatcher(async (rows: readonly MacFacts[]) => {
+  const macs = new RequestBatcher(async (rows: readonly MacFacts[]) => {
     const reply = await engine.call('authenticateRows', { rows });
     // A reply is a view of a frame that is reused, so copy it.
     return reply.macs.map((mac) => Uint8Array.from(mac));
   });
-  const answers = new QuestionBatcher(
+  const answers = new RequestBatcher(
     async (rows: readonly (MacFacts & Pick<Row, 'mac'>)[]) =>
       (await engine.call('verifyRows', { rows })).valid,
   );
@@ -48,7 +48,7 @@ interface PendingQuestion<Question, Answer> {
 /**
  * Collects the requests of one event loop turn, and sends them to the engine in as few messages as possible.
  */
-class QuestionBatcher<Question extends { readonly content: Uint8Array }, Answer> {
+class RequestBatcher<Question extends { readonly content: Uint8Array }, Answer> {
   readonly #send: (questions: readonly Question[]) => Promise<readonly Answer[]>;
   #waiting: PendingQuestion<Question, Answer>[] = [];
 

@@ -17,7 +17,7 @@ import { EntrySums, entryOf, entryOfDamaged, sumRowCounts } from './charges.ts';
 import { retryConflicts } from './conflict.ts';
 import type { LedgerEntry, Row, Store } from './contract.ts';
 import { decodeRow } from './row-content.ts';
-import type { FrontRows, Stored } from './rows-contract.ts';
+import type { ApiProcessRows, Stored } from './rows-contract.ts';
 import { defineTable, type Table, type Tables, untypedTable } from './table.ts';
 import { checkTallies, TallySums } from './tallies.ts';
 import { COMPLETE, type TallyEntry } from './tally-contract.ts';
@@ -50,8 +50,8 @@ export function provesCompleteLedger(row: Row): boolean {
 }
 
 export interface RecountParts {
-  readonly store: Pick<Store, 'cut' | 'get' | 'position' | 'verify'>;
-  readonly rows: Pick<FrontRows, 'commit' | 'findDamaged'>;
+  readonly store: Pick<Store, 'readSnapshot' | 'get' | 'position' | 'verify'>;
+  readonly rows: Pick<ApiProcessRows, 'commit' | 'findDamaged'>;
   readonly tables: Pick<Tables, 'allTables'>;
   /** Called after each page with the number of rows so far. It can throw to abort the recount. */
   readonly progress?: (rows: number) => void;
@@ -113,11 +113,11 @@ async function correct(
   const tallySums = new TallySums();
   let last: Stored<LastCount> | undefined;
   let counted = 0;
-  const cut = await store.cut();
+  const readSnapshot = await store.readSnapshot();
   try {
-    for (const entry of await cut.ledger()) difference.add(entry, -1);
-    for (const tally of await cut.tallies()) tallySums.subtractStored(tally);
-    for (let page = await cut.next(); page.length > 0; page = await cut.next()) {
+    for (const entry of await readSnapshot.ledger()) difference.add(entry, -1);
+    for (const tally of await readSnapshot.tallies()) tallySums.subtractStored(tally);
+    for (let page = await readSnapshot.next(); page.length > 0; page = await readSnapshot.next()) {
       const tallied = page.filter(({ table }) => hasTallies(byName.get(table)));
       const damaged = new Set(await rows.findDamaged(tallied));
       for (const row of page) {
@@ -128,7 +128,7 @@ async function correct(
       progress?.(counted);
     }
   } finally {
-    await cut.close();
+    await readSnapshot.close();
   }
   if (difference.entries.some(({ rowCount }) => rowCount < 0)) await store.verify();
   // A damaged id can move a row to another bucket, so only the sum over a table shows that rows are missing.
@@ -140,7 +140,7 @@ async function correct(
     if (rowCount < 0 && hasTallies(byName.get(table))) tallySums.addMissing(bucket, -rowCount);
   const entries = applied.flat();
   const { entries: tallies } = tallySums;
-  const record = countTable.upsert(LAST, last, { position: cut.position, hasTallies: true });
+  const record = countTable.upsert(LAST, last, { position: readSnapshot.position, hasTallies: true });
   await rows.commit({ ...record, entries, tallies });
   return [...entries, ...tallies];
 }
@@ -151,8 +151,8 @@ async function correct(
  * then drop the tally with its peak, which may belong to a row that is newer than the snapshot.
  */
 async function markDamagedAsIncomplete({ store, rows }: RecountParts): Promise<void> {
-  const cut = await store.cut();
-  const stored = await cut.tallies().finally(() => cut.close());
+  const readSnapshot = await store.readSnapshot();
+  const stored = await readSnapshot.tallies().finally(() => readSnapshot.close());
   const tallies = [...Map.groupBy(stored, ({ bucket }) => bucket).values()]
     .filter((ofBucket) => checkTallies(ofBucket) === undefined)
     .flatMap((ofBucket) => ofBucket.filter(({ name, count }) => name === COMPLETE && count > 0))

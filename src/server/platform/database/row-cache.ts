@@ -26,7 +26,7 @@ interface Writing {
 }
 
 /** An LRU cache in which concurrent reads of a row share one load. Missing rows are not cached. */
-export class RowTable {
+export class RowCache {
   readonly #cache: LruCache<SizedRow>;
   readonly #loads = new Map<string, Load>();
   readonly #writing = new Map<string, Writing>();

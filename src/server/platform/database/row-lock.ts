@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ignoreConflict } from './conflict.ts';
 import { whileHolding } from './leader.ts';
 import { liveNodes } from './nodes.ts';
-import type { FrontRows } from './rows-contract.ts';
+import type { ApiProcessRows } from './rows-contract.ts';
 import { settingTable } from './table.ts';
 
 const lockTable = settingTable.as<{ readonly node: string }>();
@@ -19,7 +19,7 @@ const POLL_MS = 100;
  * StoreError `unavailable`.
  */
 export async function withRowLock(
-  rows: FrontRows,
+  rows: ApiProcessRows,
   id: string,
   node: string,
   work: () => Promise<void>,
@@ -33,7 +33,7 @@ export async function withRowLock(
   }
 }
 
-async function acquire(rows: FrontRows, id: string, node: string) {
+async function acquire(rows: ApiProcessRows, id: string, node: string) {
   for (;;) {
     await rows.refresh();
     const row = await rows.get(lockTable, id);

@@ -170,7 +170,7 @@ export interface ChangeFeed {
 }
 
 /** The rows of an API process, whose cache stays correct while other nodes write to the same store. */
-export interface FrontRows extends Rows, ChangeFeed {
+export interface ApiProcessRows extends Rows, ChangeFeed {
   /** Receives each row whose MAC a read finds to be wrong. Refused rows have their own alert. */
   readonly damage: DamageReports;
   /** Checks rows that were read from the store itself. Reports and returns those whose MAC is wrong. */

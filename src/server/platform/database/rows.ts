@@ -5,7 +5,7 @@
 
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
-import { currentParty, SERVER } from '../../../base/scheduling/party.ts';
+import { currentParty, SERVER_PARTY } from '../../../base/scheduling/party.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { EntrySums, entriesOf } from './charges.ts';
 import { isId } from './check.ts';
@@ -21,10 +21,10 @@ import {
 } from './contract.ts';
 import { type DamagedRow, DamageReports, isDamaged } from './damage.ts';
 import { FeedListeners } from './feed-listeners.ts';
-import { type CacheLimits, RowTable } from './row-cache.ts';
+import { type CacheLimits, RowCache } from './row-cache.ts';
 import { damagedRow, decodeRow, encodeContent, macText, notAuthentic, sizedRow } from './row-content.ts';
 import type {
-  FrontRows,
+  ApiProcessRows,
   ReadRow,
   RowAuthenticator,
   RowsChange,
@@ -32,7 +32,7 @@ import type {
   TableChanges,
 } from './rows-contract.ts';
 import type { Table } from './table.ts';
-import { checkTallies, spoilTallies, talliesOf } from './tallies.ts';
+import { checkTallies, invalidateTallies, talliesOf } from './tallies.ts';
 import type { Tally } from './tally-contract.ts';
 
 export interface RowsOptions {
@@ -68,17 +68,17 @@ export async function openRows(
   store: Store,
   authenticator: RowAuthenticator,
   options: RowsOptions = {},
-): Promise<FrontRows> {
+): Promise<ApiProcessRows> {
   const { cacheRows = CACHE_ROWS, cacheBytes = CACHE_BYTES, damage = new DamageReports() } = options;
   const limits = { rows: cacheRows, bytes: cacheBytes };
   return new AuthenticatedRows(store, authenticator, limits, damage, await store.position());
 }
 
-class AuthenticatedRows implements FrontRows {
+class AuthenticatedRows implements ApiProcessRows {
   readonly damage: DamageReports;
   readonly #store: Store;
   readonly #authenticator: RowAuthenticator;
-  readonly #tables = new Map<TableName, RowTable>();
+  readonly #tables = new Map<TableName, RowCache>();
   readonly #limits: CacheLimits;
   /**
    * Limits the scans that are querying the store. A scan does not hold a slot while it waits for the event
@@ -193,7 +193,7 @@ class AuthenticatedRows implements FrontRows {
     const { event } = change;
     const { entries } = new EntrySums(change.entries ?? entriesOf(change));
     const discarded = discardedIn(change);
-    const spoiled = discarded.flatMap(({ charges, id }) => spoilTallies(charges, id));
+    const spoiled = discarded.flatMap(({ charges, id }) => invalidateTallies(charges, id));
     const tallies = (change.tallies ?? talliesOf(change)).concat(spoiled);
     const [macs] = await Promise.all([this.#authenticator.authenticate(unsigned), change.after]);
     const put = unsigned.map((row, i) => ({
@@ -282,11 +282,11 @@ class AuthenticatedRows implements FrontRows {
     return damaged;
   };
 
-  #table(table: TableName): RowTable {
+  #table(table: TableName): RowCache {
     const found = this.#tables.get(table);
     if (found !== undefined) return found;
     if (table === 'domain') throw new RangeError(`table ${table} has no authenticated rows`);
-    return this.#tables.getOrInsert(table, new RowTable(this.#limits));
+    return this.#tables.getOrInsert(table, new RowCache(this.#limits));
   }
 }
 
@@ -296,7 +296,7 @@ class AuthenticatedRows implements FrontRows {
  */
 function inTurn<T>(queue: FairQueue, scan: () => Promise<T>): Promise<T> {
   const party = currentParty();
-  return party === SERVER ? scan() : queue.run(party, scan);
+  return party === SERVER_PARTY ? scan() : queue.run(party, scan);
 }
 
 const discardedIn = ({ put = [], delete: deleted = [] }: RowsChange) =>

@@ -88,7 +88,7 @@ export function talliesOf({ put = [], delete: deleted = [] }: RowsChange): reado
  * Returns entries that invalidate the tallies of a damaged row's bucket. The commit that discards the row
  * needs them, because it cannot subtract what the row once added.
  */
-export const spoilTallies = (charges: Charges<object> | 'none', id: string): readonly TallyEntry[] =>
+export const invalidateTallies = (charges: Charges<object> | 'none', id: string): readonly TallyEntry[] =>
   (charges === 'none' ? [] : (charges.tallies?.({ id, value: {} }) ?? [])).map(({ bucket }) => ({
     bucket,
     name: CHECKSUM,

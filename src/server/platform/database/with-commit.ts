@@ -13,7 +13,7 @@ export const withCommit = (store: Store, commit: Store['commit']): Store => ({
   position: () => store.position(),
   erase: () => store.erase(),
   eraseAll: () => store.eraseAll(),
-  cut: () => store.cut(),
+  readSnapshot: () => store.readSnapshot(),
   verify: () => store.verify(),
   damage: () => store.damage(),
   close: () => store.close(),

@@ -41,7 +41,7 @@ export interface ElectionParts {
 }
 
 /** The nodes of the cluster and their leader, at one point in time. */
-export interface Roster {
+export interface Membership {
   /** When the roster was read, on the database's clock. */
   readonly time: number;
   readonly nodes: readonly Stored<NodeRecord>[];
@@ -61,7 +61,7 @@ const VACANT = 'vacant';
 /** Sends this node's heartbeats, and begins and ends its terms as the leader. */
 export class Election {
   readonly #parts: ElectionParts;
-  #roster: Roster = { time: 0, nodes: [], leader: undefined };
+  #roster: Membership = { time: 0, nodes: [], leader: undefined };
   #clockOffset = 0;
   #peers = { count: 0, at: 0 };
   #term: TermRow | undefined;
@@ -78,12 +78,12 @@ export class Election {
     this.#parts = parts;
   }
 
-  get roster(): Roster {
+  get roster(): Membership {
     return this.#roster;
   }
 
   /** Returns the nodes as they are now. */
-  async readRoster(): Promise<Roster> {
+  async readMembership(): Promise<Membership> {
     return (await this.#read(await this.#parts.databaseTime())).roster;
   }
 
@@ -140,13 +140,13 @@ export class Election {
     // A heartbeat that was delayed by a database failover is stale, and a term based on it would expire at
     // once.
     if (performance.now() - this.#renewed >= LEASE_MS / 2) time = await this.#sendHeartbeat();
-    let term = await this.#updateRoster(time);
+    let term = await this.#updateMembership(time);
     if (this.#term?.mac !== term?.mac) this.#endTerm('another node has taken over');
     if (this.#isClockOff) return this.#endTerm('its clock is wrong');
     if (this.#term !== undefined) return this.#removeDead();
     if (this.#ending !== undefined) return this.#resign(term);
     if (!(await this.#takeOver(term))) return;
-    term = await this.#updateRoster(time);
+    term = await this.#updateMembership(time);
     if (term?.value.node === this.#parts.node) this.#beginTerm(term);
   });
 
@@ -222,7 +222,7 @@ export class Election {
     return this.#peers.count;
   }
 
-  async #updateRoster(time: number): Promise<TermRow | undefined> {
+  async #updateMembership(time: number): Promise<TermRow | undefined> {
     const { term, roster } = await this.#read(time);
     this.#roster = roster;
     return term;
@@ -232,7 +232,7 @@ export class Election {
    * Reads the term and the roster. The term is read first, so that the leader is missing only if it has
    * stopped.
    */
-  async #read(time: number): Promise<{ readonly term: TermRow | undefined; readonly roster: Roster }> {
+  async #read(time: number): Promise<{ readonly term: TermRow | undefined; readonly roster: Membership }> {
     const { rows } = this.#parts;
     const [term] = await rows.getTogether([[leaderTable, LEADER_ROW]]);
     const nodes = await listNodes(rows);

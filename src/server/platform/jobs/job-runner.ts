@@ -75,7 +75,7 @@ const retryAfter = exponentialBackoff(1000, MAX_PAUSE_MS);
  * kills its process (for example by using too much memory) would otherwise cause a crash loop. A few crashes
  * are tolerated because a kill, a power cut or a change of leader looks the same.
  */
-const INNOCENT_CRASHES = 2;
+const TOLERATED_CRASHES = 2;
 const pauseAfterCrashes = exponentialBackoff(30_000, MAX_PAUSE_MS);
 
 /**
@@ -192,8 +192,8 @@ export class JobRunner {
     // Jobs that ran at the same time as a crashing job have the same crash count. Run such jobs one at a
     // time, so that the harmless ones can finish.
     if (
-      crashes > INNOCENT_CRASHES &&
-      this.#running.values().some((one) => one.lease.crashes > INNOCENT_CRASHES)
+      crashes > TOLERATED_CRASHES &&
+      this.#running.values().some((one) => one.lease.crashes > TOLERATED_CRASHES)
     )
       return false;
     if (this.#running.has(id) || this.#options.isSuspended?.(String(payload.account))) return false;
@@ -216,7 +216,7 @@ export class JobRunner {
     const name = `${kind}/${due}/${id}`;
     const logFailure = (event: string) => (error: unknown) =>
       this.#options.log(event, { kind, id, failures, ...errorOrigin(error) });
-    const excess = lease.crashes - INNOCENT_CRASHES;
+    const excess = lease.crashes - TOLERATED_CRASHES;
     if (excess > 0) this.#failing.set(name, kind);
     if (excess > 0 && lease.hasJustCrashed) {
       this.#options.log('job-failed', {

@@ -15,7 +15,7 @@ import type { KindName } from './names.ts';
 /**
  * Marks an ability that a kind lacks. `not` is the message for the user, with the reason and an alternative.
  */
-export interface Not {
+export interface Unsupported {
   readonly not: string;
 }
 
@@ -54,7 +54,7 @@ export interface MachineKind {
      * else.
      */
     readonly manager: 'system-for-root' | 'user';
-    readonly reload: 'signal' | Not;
+    readonly reload: 'signal' | Unsupported;
     /** The documentation page that the unit and the configuration file refer to. */
     readonly guide: string;
   };
@@ -76,11 +76,11 @@ export interface MachineKind {
   /** A sentence for the user that describes what an attacker gains by stealing the machine. */
   readonly theft: string;
   /** Whether `machine mark-lost` can make the server refuse the machine permanently. */
-  readonly giveUp: 'yes' | Not;
+  readonly giveUp: 'yes' | Unsupported;
   /** Whether `machine remove` can take an intact machine out of use. */
-  readonly remove: 'yes' | Not;
+  readonly remove: 'yes' | Unsupported;
   /** Whether `machine cut-off`, run on the machine, can revoke its servers' access. */
-  readonly cutOff: 'yes' | Not;
+  readonly cutOff: 'yes' | Unsupported;
 }
 
 /** The settings that `init --as` accepts for every kind. */
@@ -98,8 +98,8 @@ const commonChecks: readonly MachineCheck[] = [
 ];
 
 const GUIDE = 'docs/deployment/hosts.md';
-const NO_RELOAD: Not = { not: 'It reads its settings only at its start. Restart its service.' };
-const STOP_HSMS: Not = {
+const NO_RELOAD: Unsupported = { not: 'It reads its settings only at its start. Restart its service.' };
+const STOP_HSMS: Unsupported = {
   not: 'Stop its service instead. That ends all connections, and also locks its HSMs that use manual unlock.',
 };
 

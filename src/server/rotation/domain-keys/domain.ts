@@ -23,7 +23,7 @@ import { isConflict, retryConflicts } from '../../platform/database/conflict.ts'
 import type { Store } from '../../platform/database/contract.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
 import { oldDataError } from '../../platform/database/old-data.ts';
-import type { FrontRows, Rows } from '../../platform/database/rows-contract.ts';
+import type { ApiProcessRows, Rows } from '../../platform/database/rows-contract.ts';
 import { hasRows } from '../../platform/database/scan-all.ts';
 import type { Tables } from '../../platform/database/table.ts';
 import { settingTable } from '../../platform/database/table.ts';
@@ -144,7 +144,7 @@ export class Domain {
    * Reloads the state when its epoch changes. The state's own row is not checked against the audit log, so
    * only the epoch row reveals a change that the change feed hides. Calls fail until the new state is loaded.
    */
-  watchEpoch(rows: FrontRows): () => void {
+  watchEpoch(rows: ApiProcessRows): () => void {
     return rows.watch(epochTable, async (changes) => {
       if (changes === 'unknown' || changes.some(({ id }) => id === EPOCH_ROW))
         await this.#requireSavedEpoch(rows);

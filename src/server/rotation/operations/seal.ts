@@ -12,7 +12,7 @@ import {
   type SealChange,
   type SealState,
   sealShape,
-  slotInWords,
+  slotDescription,
 } from '../../../keys/seal/state.ts';
 import { reportTheft } from '../../platform/auth/theft.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
@@ -164,7 +164,7 @@ async function effectsOf(asked: SealChange, { Slots, Generation }: SealState): P
       throw validationError(
         `There is no slot ${asked.id}. The seal has: ${Slots.map(({ Id }) => Id).join(', ')}.`,
       );
-    return [`Remove the slot ${slot.Id} from the seal, which lets ${slotInWords(slot)} open it.`];
+    return [`Remove the slot ${slot.Id} from the seal, which lets ${slotDescription(slot)} open it.`];
   }
   const { slot } = asked;
   await checkNewSlot(slot);
@@ -172,7 +172,7 @@ async function effectsOf(asked: SealChange, { Slots, Generation }: SealState): P
   if (!isReplacing && Slots.length >= MAX_SLOTS)
     throw validationError(`A seal has at most ${MAX_SLOTS} slots.`);
   return [
-    `Add a ${slot.Kind} slot to the seal, so that ${slotInWords(slot)} can open it, and with it every key of this server.`,
+    `Add a ${slot.Kind} slot to the seal, so that ${slotDescription(slot)} can open it, and with it every key of this server.`,
     ...(slot.Custodians ?? []).map(({ Name, Recipient }) => `Encrypt the share of ${Name} to ${Recipient}.`),
     ...(slot.OffDisk ? ['Declare that a copy of this machine’s disks is not enough to open the slot.'] : []),
     ...(isReplacing ? [`Remove the present slot ${slot.Kind}.`] : []),

@@ -14,7 +14,7 @@ import { tenantMachineTable } from './machines/machine.ts';
 import * as operations from './operations/index.ts';
 import { addExportReceipt } from './operator/add-export-receipt.ts';
 import { backUpHsmClusters } from './operator/back-up-hsm-clusters.ts';
-import { giveUpHsmHost } from './operator/give-up-hsm-host.ts';
+import { markHsmHostLost } from './operator/give-up-hsm-host.ts';
 import { listHsmClusters } from './operator/list-hsm-clusters.ts';
 import { recordSavedSecrets } from './operator/record-saved-secrets.ts';
 import { cloudHsmProblems } from './problems.ts';
@@ -25,7 +25,7 @@ const operatorOperations = (started: Awaited<ReturnType<typeof startCloudHsm>>) 
   listHsmClusters(started.directory),
   backUpHsmClusters(started.clusterBackups),
   addExportReceipt(started),
-  giveUpHsmHost(started),
+  markHsmHostLost(started),
   recordSavedSecrets(started.clusters),
 ];
 

@@ -3,9 +3,9 @@
  * cluster's secrets are stored. The custody report uses this history.
  */
 
-import { SECRETS_TAG, secretsLocations, WITH_KEEPER } from '../../../base/aws/secrets-tag.ts';
+import { SECRETS_TAG, secretsLocations, WITH_HOLDER } from '../../../base/aws/secrets-tag.ts';
 import type { Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
-import { forgetKeeper } from './cluster/quorum.ts';
+import { forgetHolder } from './cluster/quorum.ts';
 import type { ClusterRecord } from './cluster.ts';
 import { tagError } from './errors.ts';
 
@@ -24,17 +24,17 @@ export function recordSecretsTag(
   const before = cluster?.secretsOn ?? {};
   // Keep the statements in order even if the clock was set back.
   const time = Math.max(now, Math.max(...Object.values(before)) + 1);
-  if (tag.Value === WITH_KEEPER) {
+  if (tag.Value === WITH_HOLDER) {
     if (!cluster?.quorum || cluster.start !== 'attended')
       throw tagError(
-        `${SECRETS_TAG} can be ${WITH_KEEPER} only in a cluster with manual unlock and a quorum. Run lockholm hsm quorum, and then replace the unlock code.`,
+        `${SECRETS_TAG} can be ${WITH_HOLDER} only in a cluster with manual unlock and a quorum. Run lockholm hsm quorum, and then replace the unlock code.`,
       );
     return { secretsOn: { ...before, elsewhere: time }, quorum: { ...cluster.quorum, keeperSince: now } };
   }
   const location = secretsLocations.find((each) => each === tag.Value);
   if (location === undefined)
     throw tagError(
-      `The value of ${SECRETS_TAG} must be one of: ${[...secretsLocations, WITH_KEEPER].join(', ')}.`,
+      `The value of ${SECRETS_TAG} must be one of: ${[...secretsLocations, WITH_HOLDER].join(', ')}.`,
     );
-  return { secretsOn: { ...before, [location]: time }, ...(cluster && forgetKeeper(cluster)) };
+  return { secretsOn: { ...before, [location]: time }, ...(cluster && forgetHolder(cluster)) };
 }

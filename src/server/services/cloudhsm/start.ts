@@ -24,7 +24,7 @@ import { ClusterDirectory } from './directory.ts';
 import type { ClusterEventName } from './events.ts';
 import { RemoteImages } from './images/remote-images.ts';
 import { MachineConnections } from './machines/connections.ts';
-import { GIVEN_UP_HOSTS, tenantMachineTable } from './machines/machine.ts';
+import { LOST_HOSTS, tenantMachineTable } from './machines/machine.ts';
 import { ClusterBackups } from './operator/cluster-backups.ts';
 import { ClusterImages } from './operator/cluster-images.ts';
 import { type ClusterJobs, clusterTimers } from './timers.ts';
@@ -107,7 +107,7 @@ async function followMachines(platform: Platform): Promise<MachineConnections> {
     changes === 'unknown' ? machines.load() : Promise.all(changes.map(({ id }) => machines.load(id))),
   );
   platform.feed.watch(settingTable, (changes) =>
-    changes === 'unknown' || changes.some(({ id }) => id.startsWith(GIVEN_UP_HOSTS))
+    changes === 'unknown' || changes.some(({ id }) => id.startsWith(LOST_HOSTS))
       ? machines.load()
       : undefined,
   );

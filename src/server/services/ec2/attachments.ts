@@ -25,7 +25,7 @@ import type { Platform } from '../../platform/service/platform.ts';
 import { type Named, scheduleFor, sourceImageOf } from './cleanup.ts';
 import { findDetachMark } from './detach-marks.ts';
 import { writerOf } from './disk-usage.ts';
-import { findHost, isGivenUp } from './host-record.ts';
+import { findHost, isMarkedLost } from './host-record.ts';
 import { identityOf, presharedKeyOf, validKeys } from './key-holders.ts';
 import { openKey, retireGrants } from './keys.ts';
 import { arnOf, findVolume } from './resources.ts';
@@ -239,7 +239,8 @@ export class Attachments {
       const { id, size, modification } = detached;
       if (attachment?.state === 'detaching') {
         // A host that was marked as lost cannot confirm this, and its replacement never had the attachment.
-        if (!isGivenUp(await findHost(rows))) await volumeHost.call('detach', { attachment: attachment.id });
+        if (!isMarkedLost(await findHost(rows)))
+          await volumeHost.call('detach', { attachment: attachment.id });
         await retireGrants(this.#platform, attachment.grants);
         const device = await rows.get(deviceTable, deviceRowId(name, attachment));
         const slot = await rows.get(slotTable, attachment.slot);

@@ -12,7 +12,7 @@ import { operationsOf, type Resolver } from '../../platform/service/operation.ts
 import type { Ec2 } from './ec2.ts';
 import { incorrectState, rethrowForClient } from './errors.ts';
 import { holdersOf, identityOf, keyNumberOf } from './key-holders.ts';
-import { openKey, requireRightToGrant } from './keys.ts';
+import { openKey, requirePermissionToGrant } from './keys.ts';
 import { recordRead } from './provenance.ts';
 import { arnOf, findVolume, volumeResource } from './resources.ts';
 import { onAttachment, volumeTarget } from './rules/targets.ts';
@@ -58,7 +58,7 @@ export const getVolumeConnection = operation('GetVolumeConnection', {
     // A federated user chooses its own name, so its key could not be traced to the user behind it.
     if (call.caller.type === 'FederatedUser')
       throw accessDenied('A federated user cannot hold the key of a volume. Call as a user or a role.');
-    if (dataKey) await requireRightToGrant(ec2, call.caller, dataKey);
+    if (dataKey) await requirePermissionToGrant(ec2, call.caller, dataKey);
     const holder = principalArnOf(call.caller);
     const number = keyNumberOf(before, holder) ?? before.keyHolders.length;
     if (number >= MAX_KEYS)

@@ -108,10 +108,10 @@ export const hasVolumeHost = async (rows: Pick<Rows, 'get'>): Promise<boolean> =
   (await findHost(rows)) !== undefined;
 
 /** Whether the host was declared lost, and has no replacement yet. */
-export const isGivenUp = (host: Stored<HostRecord> | undefined): boolean =>
+export const isMarkedLost = (host: Stored<HostRecord> | undefined): boolean =>
   host?.value.givenUp?.includes(host.value.id) === true;
 
-export function giveUpHost(host: Stored<HostRecord>, now: number): RowsChange {
+export function markHostLost(host: Stored<HostRecord>, now: number): RowsChange {
   const { id, givenUp = [] } = host.value;
   const ended = withHistory(host.value, { ...historyOf(host.value, id), ended: now });
   return hostTable.update(host, { ...ended, givenUp: [...givenUp, id] });
@@ -120,7 +120,7 @@ export function giveUpHost(host: Stored<HostRecord>, now: number): RowsChange {
 /** Returns whether the host with this id may receive the volumes from a backup, to replace a lost host. */
 export async function mayReplaceHost(rows: Rows, id: string): Promise<boolean> {
   const host = await findHost(rows);
-  return isGivenUp(host) && !host?.value.givenUp?.includes(id);
+  return isMarkedLost(host) && !host?.value.givenUp?.includes(id);
 }
 
 /**
@@ -137,7 +137,7 @@ export async function replaceHost(rows: Rows, id: string, now: number): Promise<
  * VolumeError `refused` if a different host is recorded, because the new one would confirm the removal or
  * detachment of volumes that it does not have.
  */
-export const admitHost = (rows: Rows, id: string, name: string, now: number): Promise<void> =>
+export const enrollVolumeHost = (rows: Rows, id: string, name: string, now: number): Promise<void> =>
   retryConflicts(async () => {
     const stored = await rows.get(hostTable, ROW_ID);
     const known = stored?.value ?? NO_HOST;
@@ -146,7 +146,7 @@ export const admitHost = (rows: Rows, id: string, name: string, now: number): Pr
       throw refusal(
         'was marked as lost, and its files are left as they are. Start a host on an empty folder.',
       );
-    if (isGivenUp(stored)) throw refusal('is new, and the leader has yet to fill it from the backup.');
+    if (isMarkedLost(stored)) throw refusal('is new, and the leader has yet to fill it from the backup.');
     if (known.id !== id && known.id !== '')
       throw refusal(
         "does not have this server's volumes. If their host is permanently lost, run: lockholm machine mark-lost volume-host",

@@ -89,11 +89,11 @@ export { writerOf } from './disk-usage.ts';
 export { type Disk, findDisk, listDisks, settleRestoredDisks } from './disks.ts';
 export type { Ec2 } from './ec2.ts';
 export {
-  admitHost,
+  enrollVolumeHost,
   findHost,
-  giveUpHost,
   hasVolumeHost,
-  isGivenUp,
+  isMarkedLost,
+  markHostLost,
   mayReplaceHost,
   recordHostKey,
   registeredVolumeHosts,

@@ -170,7 +170,7 @@ export async function createGrant(ec2: Invoker, caller: Caller, key: ImageKey): 
 }
 
 /** Rejects if the caller may not create the grant that `createGrant` would create. */
-export async function requireRightToGrant(ec2: Invoker, caller: Caller, key: ImageKey): Promise<void> {
+export async function requirePermissionToGrant(ec2: Invoker, caller: Caller, key: ImageKey): Promise<void> {
   await requestGrant(ec2, caller, key, true).catch(ignore('DryRunOperationException'));
 }
 

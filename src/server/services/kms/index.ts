@@ -139,7 +139,12 @@ export { KeyStores } from './key-stores.ts';
 export type { StoredKey } from './keys.ts';
 export { parseKeyName } from './keys.ts';
 export type { Kms } from './kms.ts';
-export { type GivenCiphertext, isDestroyedMaterial, materialIdOf, OrderKeys } from './legal-order-keys.ts';
+export {
+  type GivenCiphertext,
+  isDestroyedMaterial,
+  LegalOrderKeys,
+  materialIdOf,
+} from './legal-order-keys.ts';
 export {
   allImports,
   type Holder,

@@ -72,7 +72,7 @@ export function materialIdOf(given: GivenCiphertext): string | undefined {
 }
 
 /** Decrypts with an account's KMS keys for a legal order, or explains why that is refused or impossible. */
-export class OrderKeys {
+export class LegalOrderKeys {
   readonly #kms: Kms;
   readonly #clock: Clock;
 

@@ -4,7 +4,7 @@
  */
 
 import { validationError } from '../../../base/errors.ts';
-import { parseLaw, unknownLaw } from '../../../custody/jurisdictions.ts';
+import { parseJurisdiction, unknownJurisdiction } from '../../../custody/jurisdictions.ts';
 import { accountTable, getAccount } from '../../platform/auth/accounts.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
@@ -24,8 +24,8 @@ export const putAccountLaw = operation('PutAccountLaw', {
   audit: ['Laws'],
   async run({ Laws }, call, _, { rows }) {
     const parsed = Laws.map((name) => {
-      const law = parseLaw(name);
-      if (law === undefined) throw validationError(`${unknownLaw(name)}.`);
+      const law = parseJurisdiction(name);
+      if (law === undefined) throw validationError(`${unknownJurisdiction(name)}.`);
       return law;
     });
     const laws = [...new Set(parsed)];

@@ -45,7 +45,7 @@ import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 
 export { ownSignIn } from './people/own-sign-in.ts';
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
-export { findOutsideRights } from './theft/external-permissions.ts';
+export { findExternalPermissions } from './theft/external-permissions.ts';
 export { canRotateAway } from './theft/stolen-keys.ts';
 
 /**

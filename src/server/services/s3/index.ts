@@ -29,7 +29,9 @@ import { content, startS3 } from './start.ts';
 
 const regionNames = new Map(PLACEHOLDER_REGIONS.map((name) => [name, HOME_REGION]));
 
-const operatorOperations = ({ upkeep }: Awaited<ReturnType<typeof startS3>>) => [claimStorage(upkeep)];
+const operatorOperations = ({ bucketMaintenance }: Awaited<ReturnType<typeof startS3>>) => [
+  claimStorage(bucketMaintenance),
+];
 
 declare module '../../platform/service/operator/api.ts' {
   interface OperatorApi extends ApiOf<typeof operatorOperations> {}

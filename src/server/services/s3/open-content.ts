@@ -17,7 +17,7 @@ import { ObjectFiles } from './content/files.ts';
 import { folderStore } from './content/folder-store.ts';
 import { Packs } from './content/packs.ts';
 import type { ContentStore } from './content/store.ts';
-import { BucketUpkeep } from './model/storage/bucket-maintenance.ts';
+import { BucketMaintenance } from './model/storage/bucket-maintenance.ts';
 import { claimBucket, claimFolder } from './model/storage/claim-content.ts';
 import { foreignContent, hasContent, missingFirstFiles } from './model/storage/folder-checks.ts';
 import type { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
@@ -26,7 +26,7 @@ import { type SweepParts, sweep } from './model/storage/sweep.ts';
 export interface OpenContent {
   readonly store: ContentStore;
   /** Monitors the external bucket, if one is used. */
-  readonly upkeep?: BucketUpkeep;
+  readonly bucketMaintenance?: BucketMaintenance;
   /** Starts to remove the content that no row refers to. */
   startCleanup(reclaimer: StorageReclaimer, partFilesOf: SweepParts['partFilesOf']): void;
 }
@@ -41,11 +41,11 @@ export async function openContent(platform: Platform, folder: string): Promise<O
   const bucket = new ContentBucket(settings, folder, live.current.objectsUploadMemory);
   const ownership = new Ownership(bucket, rows);
   const store = bucketStore(bucket, rows, clock, threads);
-  const upkeep = new BucketUpkeep(bucket, ownership, platform);
-  platform.whileLeading((term) => upkeep.lead(term));
-  closing.defer(async () => void (await Promise.all([upkeep.stop(), bucket.close()])));
+  const bucketMaintenance = new BucketMaintenance(bucket, ownership, platform);
+  platform.whileLeading((term) => bucketMaintenance.lead(term));
+  closing.defer(async () => void (await Promise.all([bucketMaintenance.stop(), bucket.close()])));
   await retryConflicts(() => claimBucket(bucket, ownership, rows, live.current.data, clock.now()));
-  return { store, upkeep, startCleanup: () => void upkeep.start() };
+  return { store, bucketMaintenance, startCleanup: () => void bucketMaintenance.start() };
 }
 
 async function openFolder(

@@ -26,7 +26,7 @@ export const s3Problems: Problems<Awaited<ReturnType<typeof startS3>>, undefined
       advice:
         'S3 requests that need object content fail with status 503; the other services are not affected. Check the store, the network and the ' +
         'file in `--objects-credentials`. The server resumes automatically.',
-      detect: ({ upkeep }) => upkeep?.failure,
+      detect: ({ bucketMaintenance }) => bucketMaintenance?.failure,
     },
     ObjectBucketDisputed: {
       level: 'warning',
@@ -37,7 +37,7 @@ export const s3Problems: Problems<Awaited<ReturnType<typeof startS3>>, undefined
         'A copy of this server has used the prefix, or the marker in the bucket is gone. Reads ' +
         'and writes are not affected. If no other copy will ever run again, run `lockholm recover --claim-bucket` on ' +
         'this server. If it has custodians, they must approve.',
-      detect: ({ upkeep }) => upkeep?.dispute,
+      detect: ({ bucketMaintenance }) => bucketMaintenance?.dispute,
     },
   },
 };

@@ -6,7 +6,7 @@
  * may use this file. Access is checked later, when the command writes each object to the live server.
  */
 
-import { HISTORY_PARAMETER, statedHeaders } from '../../../base/aws/migration.ts';
+import { HISTORY_PARAMETER, sourceHeaders } from '../../../base/aws/migration.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
 import { RestXmlError } from '../../platform/api/rest-xml/error.ts';
 import type { DataKeys } from '../../platform/service/data-keys.ts';
@@ -76,7 +76,7 @@ function describeHistory(
     const hasContext = wrap.by === 'kms' && Object.keys(context).length > 0;
     return {
       json: JSON.stringify({
-        [statedHeaders.history]: encode(history),
+        [sourceHeaders.history]: encode(history),
         ...(hasContext && { 'x-amz-server-side-encryption-context': encode(context) }),
       }),
     };

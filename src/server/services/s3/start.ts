@@ -49,7 +49,7 @@ export async function startS3(platform: Platform) {
   const trustedTime = (since: number) => guard.trustedTime(clock.now(), since);
   const { mayRemove, isCompared, isSuspended } = platform.backup;
   const { deletionGuard } = platform;
-  const { store, upkeep, startCleanup } = await openContent(platform, folder);
+  const { store, bucketMaintenance, startCleanup } = await openContent(platform, folder);
   const unreclaimed = warn('the disk space of deleted objects could not be reclaimed');
   const reclaimer = closing.adopt(
     new StorageReclaimer({
@@ -154,7 +154,7 @@ export async function startS3(platform: Platform) {
     backupSpace: platform.backup.space,
     ledger: platform.ledger,
     catchUp: peers?.catchUp,
-    disk: upkeep === undefined ? disk : forRowsOnly(disk),
+    disk: bucketMaintenance === undefined ? disk : forRowsOnly(disk),
     clock,
     trustedTime,
     scheme,
@@ -191,7 +191,7 @@ export async function startS3(platform: Platform) {
     takesSignatureV2,
     anonymousRequests,
   };
-  return { s3, roots, place, failedReads, partsOf, upkeep };
+  return { s3, roots, place, failedReads, partsOf, bucketMaintenance };
 }
 
 export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {

@@ -11,7 +11,7 @@ import type { Sts } from './sts.ts';
  * applies the same checks as AssumeRoleWithWebIdentity. Rejects with BudgetExceeded if they take too much CPU
  * time.
  */
-export async function findAdmittingRoles(
+export async function findAssumableRoles(
   { directory, live, authorizer }: Pick<Sts, 'directory' | 'live'> & { readonly authorizer: Authorizer },
   call: Call<never>,
   person: SignedInPerson,

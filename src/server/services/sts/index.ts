@@ -93,4 +93,4 @@ function sessionElements({
 // Other folders may use these.
 
 export type StartedSts = ReturnType<typeof start>;
-export { findAdmittingRoles } from './assumable-roles.ts';
+export { findAssumableRoles } from './assumable-roles.ts';

@@ -7,7 +7,7 @@ import { type AccountId, assertDefined } from '../../../base/ids.ts';
 import { parsePolicy } from '../../../policy/document.ts';
 import { checkingPolicy } from '../../platform/auth/directory/errors.ts';
 import { requireAttachablePolicy } from '../../platform/auth/directory/policy-reference.ts';
-import { lineageOf } from '../../platform/auth/people.ts';
+import { credentialOriginOf } from '../../platform/auth/people.ts';
 import { encodeSession, MAX_TOKEN, newSession, padSession } from '../../platform/auth/session.ts';
 import { requireValidSids, requireValidTags } from '../iam/index.ts';
 import { invalid, invalidParameter, packedPolicyTooLarge } from './errors.ts';
@@ -89,7 +89,7 @@ export async function createSession(
   const complete = padSession(
     {
       ...claims,
-      ...lineageOf(caller),
+      ...credentialOriginOf(caller),
       ...ofPerson,
       key,
       issued,

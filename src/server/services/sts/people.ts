@@ -98,11 +98,11 @@ const recordSignIn = (
     // row in turn, and delay the person's removal.
     const issued = ((webIdentity?.signInEnds ?? 0) - SIGN_IN_SECONDS) * 1000;
     const isRenamed = value.name !== person.name && issued > value.lastSignIn;
-    const isStandIn = value.issuer !== person.issuer;
+    const isPlaceholder = value.issuer !== person.issuer;
     // Authorization does not depend on these fields, so a failed write (a full disk) must not stop the
     // sign-in. The next sign-in retries it.
-    if (isRenamed || isStandIn || now - value.lastSignIn >= DAY_MS) {
-      const formerNames = isStandIn ? [] : formerNamesOf(value, person.name);
+    if (isRenamed || isPlaceholder || now - value.lastSignIn >= DAY_MS) {
+      const formerNames = isPlaceholder ? [] : formerNamesOf(value, person.name);
       const row = { ...value, ...person, ...(formerNames.length > 0 && { formerNames }), lastSignIn: now };
       await rows.commit(personTable.update(stored, row)).catch(() => {});
     }

@@ -9,7 +9,7 @@ import { PARTITION } from '../../../base/ids.ts';
 import { type Binding, encodeBinding } from '../../../keys/engine/protocol/binding.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import { newAccessKeyId } from '../../platform/auth/access-keys.ts';
-import { type Lineage, lineageOf } from '../../platform/auth/people.ts';
+import { type CredentialOrigin, credentialOriginOf } from '../../platform/auth/people.ts';
 import { XKS_PRINCIPAL } from '../../platform/auth/principal-of.ts';
 import type { CredentialKind } from '../../platform/auth/sigv4/signing-keys.ts';
 import { toAccountOfRow } from '../../platform/database/charges.ts';
@@ -17,7 +17,7 @@ import type { Rows, RowsChange, Stored } from '../../platform/database/rows-cont
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import { type ProxyName, proxyArn, proxyRowId, proxyTable } from './proxies.ts';
 
-export interface ProxyCredential extends ProxyName, Lineage {
+export interface ProxyCredential extends ProxyName, CredentialOrigin {
   /** The encrypted secret, in base64. */
   readonly token: string;
 }
@@ -58,7 +58,7 @@ export async function newCredential(engine: Engine, { account, region, name }: P
   const { token, secret } = await engine.call('createAccessKey', { binding });
   const change = credentialTable.insert(accessKeyId, {
     ...proxy,
-    ...lineageOf(creator),
+    ...credentialOriginOf(creator),
     token: Buffer.from(token).toString('base64'),
   });
   return { accessKeyId, secret, change };
@@ -98,7 +98,7 @@ export const proxyCredentials: CredentialKind<ProxyCredential> = {
       caller: Object.freeze({
         type: 'XksProxy',
         ...names,
-        ...lineageOf(value),
+        ...credentialOriginOf(value),
       }),
     };
   },

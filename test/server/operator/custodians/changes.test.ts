@@ -8,7 +8,7 @@ import { approveSettings } from '../../../../src/server/operator/custodians/oper
 import { putRules } from '../../../../src/server/operator/custodians/operations/put-rules.ts';
 import { openCustodians } from '../../../../src/server/operator/custodians/start.ts';
 import { orderTable } from '../../../../src/server/orders/records.ts';
-import type { FrontRows } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../../../src/server/platform/database/rows-contract.ts';
 import type { OperatorOperation } from '../../../../src/server/platform/service/operator/operation.ts';
 import type { Domain } from '../../../../src/server/rotation/domain-keys/domain.ts';
 import type { StartContext } from '../../../../src/server/settings/start-context.ts';
@@ -73,7 +73,7 @@ let applied: Record<string, unknown> = {};
 const live = { given, override: (values: typeof applied) => (applied = values) };
 const custodians = await openCustodians(
   { live, log: { warn: () => undefined } } as unknown as StartContext,
-  rows as FrontRows,
+  rows as ApiProcessRows,
   { inForce, sealRules: async (serial: number) => (inForce.rulesSerial = serial) } as unknown as Domain,
   operator.events,
   undefined,
@@ -188,7 +188,7 @@ test('the rules cannot promise earlier notice than a pending order will give', a
 test('rules that were replaced by earlier ones, or removed, are refused', async () => {
   const { value } = (await loadRules(custodians)) ?? assert.fail();
   for (const stored of [{ value: { ...value, serial: value.serial - 1 } }, undefined]) {
-    const edited = { getTogether: async () => [stored] } as unknown as FrontRows;
+    const edited = { getTogether: async () => [stored] } as unknown as ApiProcessRows;
     await assert.rejects(loadRules({ ...custodians, rows: edited }), { code: 'stale' });
   }
 });

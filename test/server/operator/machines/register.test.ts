@@ -7,9 +7,9 @@ import type { LinkParts } from '../../../../src/server/operator/machines/registe
 import { RowError } from '../../../../src/server/platform/database/row-error.ts';
 import type { OperatorOutput } from '../../../../src/server/platform/service/operator/api.ts';
 import {
-  admitHost,
+  enrollVolumeHost,
   findHost,
-  giveUpHost,
+  markHostLost,
   replaceHost,
 } from '../../../../src/server/services/ec2/host-record.ts';
 import { newCall } from '../../../support/calls.ts';
@@ -74,13 +74,13 @@ test('each volume host keeps its own names and dates, and no name is ever droppe
   const { rows, list } = await setUp(t);
   // 0.4.0 has restored these rows on a single server.
   await overwriteRow(rows, 'setting', 'volume-host', { id: '', names: ['earlier'] });
-  await admitHost(rows, 'first', 'a', 1000);
-  await admitHost(rows, 'first', 'b', 2000);
-  await rows.commit(giveUpHost((await findHost(rows)) ?? assert.fail(), 3000));
+  await enrollVolumeHost(rows, 'first', 'a', 1000);
+  await enrollVolumeHost(rows, 'first', 'b', 2000);
+  await rows.commit(markHostLost((await findHost(rows)) ?? assert.fail(), 3000));
   await rows.commit(await replaceHost(rows, 'second', 4000));
-  await admitHost(rows, 'second', 'a', 5000);
+  await enrollVolumeHost(rows, 'second', 'a', 5000);
   await rows.commit(await replaceHost(rows, 'third', 6000));
-  await admitHost(rows, 'third', 'a', 7000);
+  await enrollVolumeHost(rows, 'third', 'a', 7000);
   const volumeHost = { machine: 'a', state: 'connected', problem: undefined } as const;
   assert.deepEqual(await list('volume-host', { volumeHost }), [
     'earlier earlier replaced - -',
@@ -103,7 +103,7 @@ test('a host that only the settings name is listed, and one that they no longer 
 
 test('a damaged cluster hides only the machines of HSMs, and the list says so', async (t) => {
   const { rows, run } = await setUp(t);
-  await admitHost(rows, 'first', 'a', 1000);
+  await enrollVolumeHost(rows, 'first', 'a', 1000);
   const damaged = withFaults(rows, { scan: () => Promise.reject(new RowError('damaged')) });
   const { Machines, UnknownKinds } = await run({ rows: damaged });
   assert.deepEqual(UnknownKinds, ['hsm-host', 'tenant-hsm-host']);

@@ -7,7 +7,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DiskGauge } from '../../../../src/base/files/disk-gauge.ts';
-import type { Checkup } from '../../../../src/cli/commands/doctor/check.ts';
+import type { DoctorContext } from '../../../../src/cli/commands/doctor/check.ts';
 import { operationChecks } from '../../../../src/cli/commands/doctor/operation.ts';
 import { HostClient } from '../../../../src/keys/hsm-host/client.ts';
 import { Host } from '../../../../src/keys/hsm-host/host.ts';
@@ -85,7 +85,7 @@ test('`doctor` names a disk that is low, also if no server runs', async (t) => {
   });
   using _disk = replaceBuiltin(fs, 'statfs', statfs);
   assert.match(
-    JSON.stringify(await operationChecks.disks({ settings } as Checkup)),
+    JSON.stringify(await operationChecks.disks({ settings } as DoctorContext)),
     /"problem".*backup has 3 MiB free.*df -h \S+repo"/,
   );
 });

@@ -5,7 +5,7 @@ import { describe, it, mock, type TestContext } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { JournalError } from '../../../../src/server/platform/audit/contract.ts';
 import { batchMac, writerKeys } from '../../../../src/server/platform/audit/journal/batch-mac.ts';
-import { Links } from '../../../../src/server/platform/audit/journal/fork-detector.ts';
+import { ForkDetector } from '../../../../src/server/platform/audit/journal/fork-detector.ts';
 import { decodeBatch, encodeBatch, type Head } from '../../../../src/server/platform/audit/journal/format.ts';
 import {
   buildBlock,
@@ -14,7 +14,7 @@ import {
   readHead,
 } from '../../../../src/server/platform/audit/journal/head.ts';
 import { openLocalStore } from '../../../../src/server/platform/audit/journal/local/store.ts';
-import { siftBatches } from '../../../../src/server/platform/audit/journal/numbering.ts';
+import { filterBatches } from '../../../../src/server/platform/audit/journal/numbering.ts';
 import { PostgresJournalStore } from '../../../../src/server/platform/audit/journal/postgres-store.ts';
 import { LogReader } from '../../../../src/server/platform/audit/journal/reader.ts';
 import type { BlockRow, JournalStore } from '../../../../src/server/platform/audit/journal/store.ts';
@@ -95,7 +95,7 @@ describe('numbering', () => {
       return { id, data, mac: batchMac(writer.name, key, data) };
     });
     t.mock.method(parts.store, 'readBatches', async () => batches);
-    assert.deepEqual((await siftBatches(parts, head, new WriterStates(head), [1n, 3n])).taken, [1n, 2n]);
+    assert.deepEqual((await filterBatches(parts, head, new WriterStates(head), [1n, 3n])).taken, [1n, 2n]);
   });
 
   it('gives up without a write if the store keeps announcing batches that it does not return', async (t) => {
@@ -160,9 +160,12 @@ describe('maintenance', () => {
   });
 
   it('closes a cut of PostgreSQL that cannot lock the blocks', async (t) => {
-    const cut = { query: () => Promise.reject(new Error('lock timeout')), close: t.mock.fn() };
-    await assert.rejects(new PostgresJournalStore({ cut: async () => cut } as never).cut(), /lock timeout/);
-    assert.equal(cut.close.mock.callCount(), 1);
+    const readSnapshot = { query: () => Promise.reject(new Error('lock timeout')), close: t.mock.fn() };
+    await assert.rejects(
+      new PostgresJournalStore({ readSnapshot: async () => readSnapshot } as never).readSnapshot(),
+      /lock timeout/,
+    );
+    assert.equal(readSnapshot.close.mock.callCount(), 1);
   });
 });
 
@@ -213,16 +216,19 @@ describe('a store with authentic blocks of two branches', () => {
     ['that ends the other branch', serving(b), headAt(rival)],
   ] as const)
     it(`cannot move a node to a head ${what}`, () =>
-      assert.rejects(new Links().follow(store, headAt(a), next), corrupt(/no longer has the 1 entries/)));
+      assert.rejects(
+        new ForkDetector().follow(store, headAt(a), next),
+        corrupt(/no longer has the 1 entries/),
+      ));
 
   it('cannot exchange a block that a node has followed', async () => {
-    const links = new Links();
+    const links = new ForkDetector();
     await links.follow(serving(b, c), headAt(a), headAt(c));
     assert.deepEqual([a, b, rival, c].map(links.isKnown), [true, true, false, true]);
   });
 
   it('need not have the blocks that have expired since a node last looked', async () => {
-    const links = new Links();
+    const links = new ForkDetector();
     await links.follow(serving(), headAt(a), { ...headAt(c), first: 2 });
     assert(links.isKnown(c));
   });

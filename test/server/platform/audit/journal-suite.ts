@@ -221,12 +221,12 @@ export function journalSuite(name: string, prepare: (t: TestContext) => Promise<
       await journal.append(numbered).then(journal.catchUp);
       await journal.journalCommits(rows).commit({ put: [row('a')], event: committed });
       await journal.append(appended);
-      const cut = await store.cut();
+      const readSnapshot = await store.readSnapshot();
       await journal.journalCommits(rows).commit({ put: [row('b')], event: event() });
       await journal.catchUp();
-      const snapshot = await snapshotLog({ store: cut.journal, authenticator });
-      const found = [await cut.rows.next(), await collect(snapshot.read(0)), snapshot.unnumbered];
-      await cut.rows.close();
+      const snapshot = await snapshotLog({ store: readSnapshot.journal, authenticator });
+      const found = [await readSnapshot.rows.next(), await collect(snapshot.read(0)), snapshot.unnumbered];
+      await readSnapshot.rows.close();
       assert.deepEqual(found.map(ids), [['a'], [numbered.id], [committed.id, appended.id]]);
       await journal.close();
     });

@@ -301,14 +301,14 @@ describe('upkeep', () => {
     await journal.expire(1, 6);
     assert.equal(journal.first, 0);
     journal.keepFrom(6);
-    const cut = await journalStore().cut();
-    const snapshot = await snapshotLog({ store: cut.journal, authenticator });
+    const readSnapshot = await journalStore().readSnapshot();
+    const snapshot = await snapshotLog({ store: readSnapshot.journal, authenticator });
     await journal.expire(1, 1);
     assert.deepEqual(
       [journal.first, await partitions(), (await collect(snapshot.read(0))).length],
       [1, 6, 6],
     );
-    await cut.rows.close();
+    await readSnapshot.rows.close();
     clock.time += 100 * DAY_MS;
     await journal.expire(3, 6);
     assert.deepEqual([journal.first, await partitions()], [3, 3]);

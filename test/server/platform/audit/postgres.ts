@@ -28,7 +28,11 @@ export async function emptyDatabase(t: TestContext, url: string) {
   });
   const clock = { time: Date.UTC(2026, 10, 25), now: () => clock.time };
   const journalStore = (database: Queryable = store.database) =>
-    new PostgresJournalStore({ database: database as Database, gate: store.gate, cut: () => store.cut() });
+    new PostgresJournalStore({
+      database: database as Database,
+      gate: store.gate,
+      readSnapshot: () => store.readSnapshot(),
+    });
   const create = (node = NODE, database: Queryable = store.database) =>
     new BlockJournal({
       store: journalStore(database),

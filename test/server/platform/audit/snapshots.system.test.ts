@@ -100,12 +100,12 @@ test('a save that another has overtaken changes nothing', async (t) => {
   const { parts, store } = await setUp(t);
   const other = new Snapshots({ ...parts, name: 'test' });
   const base = await other.save(await other.load(), { index: 1 }, edit(numbered(1, 'first')));
-  const overtaken = withCommit(store, async (change) => {
+  const superseded = withCommit(store, async (change) => {
     const result = await store.commit(change);
     if ((await other.load()).index === 1) await other.save(base, { index: 3 }, edit(numbered(1, 'other')));
     return result;
   });
-  for (const through of [overtaken, store]) {
+  for (const through of [superseded, store]) {
     const late = new Snapshots({ ...parts, store: through, name: 'test' });
     await assert.rejects(late.save(emptied(base), { index: 2 }, edit(numbered(1, 'late'))), {
       code: 'conflict',

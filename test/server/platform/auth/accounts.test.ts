@@ -13,14 +13,14 @@ import {
 import { SigV4Verifier } from '../../../../src/server/platform/auth/sigv4/verifier.ts';
 import { engineAuthenticator } from '../../../../src/server/platform/database/engine-authenticator.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import type { FrontRows } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { startEngines, type TestEngines } from '../../../support/engines.ts';
 import { temporaryStore } from '../database/temporary.ts';
 import { headOf, signedHeaders } from './signing.ts';
 
 describe('accounts and their root access keys, with real engines', () => {
   let engines: TestEngines;
-  let rows: FrontRows;
+  let rows: ApiProcessRows;
   let destroy: () => Promise<void>;
   before(async () => {
     engines = await startEngines();

@@ -6,7 +6,7 @@ import type { AccessKey } from '../../../../src/server/platform/auth/access-keys
 import type { SigV4Parts } from '../../../../src/server/platform/auth/sigv4/verifier.ts';
 import type { Store } from '../../../../src/server/platform/database/contract.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import type { FrontRows } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { overwriteRow } from '../../../support/rows.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { temporaryStore } from '../database/temporary.ts';
@@ -27,7 +27,7 @@ export class TestClock implements Clock {
 }
 
 export interface World extends SigV4Parts {
-  readonly rows: FrontRows;
+  readonly rows: ApiProcessRows;
   /** Under the rows: what is written here is none of theirs. */
   readonly store: Store;
   readonly engine: KnownSecrets;

@@ -19,8 +19,8 @@ import {
   Ownership,
 } from '../../../../src/server/services/s3/content/bucket/ownership.ts';
 import {
-  BucketUpkeep,
-  type UpkeepParts,
+  BucketMaintenance,
+  type BucketMaintenanceParts,
 } from '../../../../src/server/services/s3/model/storage/bucket-maintenance.ts';
 import { startKms } from '../../../support/kms.ts';
 
@@ -62,22 +62,22 @@ async function setUp(t: TestContext) {
   } = {}) {
     const backup = { isDrill: () => isDrill, mayRemove };
     const guard = { trustedTime: async () => trustedTime as TrustedTime };
-    const upkeep = new BucketUpkeep(bucket, ownership, {
+    const bucketMaintenance = new BucketMaintenance(bucket, ownership, {
       rows,
       clock,
       guard,
       backup,
       live: { current: { objectsGraceDays: 30 } },
       log: { error: () => undefined },
-    } as unknown as UpkeepParts);
-    leader.whileLeading((term) => upkeep.lead(term));
-    return upkeep;
+    } as unknown as BucketMaintenanceParts);
+    leader.whileLeading((term) => bucketMaintenance.lead(term));
+    return bucketMaintenance;
   }
   /** Runs the rounds of a start, and returns whether the content is gone. */
   async function deletes(options?: Parameters<typeof upkeepWith>[0]) {
-    const upkeep = upkeepWith(options);
-    await upkeep.start();
-    await upkeep.stop();
+    const bucketMaintenance = upkeepWith(options);
+    await bucketMaintenance.start();
+    await bucketMaintenance.stop();
     return !objects.has(unused);
   }
   const restart = () => new Ownership(bucket, rows);
@@ -174,8 +174,8 @@ test('an outage is noticed while the collection waits for a backup, which waits 
     });
     return new Promise(() => undefined);
   }
-  const upkeep = upkeepWith({ mayRemove });
-  await upkeep.start();
-  await upkeep.stop();
-  assert.match(upkeep.failure ?? '', /outage/);
+  const bucketMaintenance = upkeepWith({ mayRemove });
+  await bucketMaintenance.start();
+  await bucketMaintenance.stop();
+  assert.match(bucketMaintenance.failure ?? '', /outage/);
 });

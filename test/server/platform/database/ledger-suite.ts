@@ -9,7 +9,7 @@ import {
   recount,
 } from '../../../../src/server/platform/database/recount.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import type { FrontRows, Rows } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows, Rows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { defineTable, joinChanges, untypedTable } from '../../../../src/server/platform/database/table.ts';
 import { COMPLETE } from '../../../../src/server/platform/database/tally-contract.ts';
 import { isCode, type OpenStore } from './fixtures.ts';
@@ -38,7 +38,7 @@ const objects = defineTable<{ readonly size: number }>({
 export function ledgerSuite(name: string, open: () => Promise<OpenStore>): void {
   describe(`${name}: the ledger`, () => {
     let opened: OpenStore;
-    let rows: FrontRows;
+    let rows: ApiProcessRows;
     let parts: RecountParts;
     before(async () => {
       opened = await open();

@@ -94,7 +94,7 @@ describe('outages', { concurrency: true }, () => {
     otherLink.cut();
     await untilWaiting(other);
     assert.deepEqual([await probe(own), await probe(other)], [200, 200]);
-    for (const link of [ownLink, otherLink]) link.mend();
+    for (const link of [ownLink, otherLink]) link.repair();
   });
 
   test('doctor names a lone synchronous standby, until it has a substitute', async (t) => {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import pg from 'pg';
-import type { StoreCut } from '../../../../src/server/platform/database/contract.ts';
+import type { ReadSnapshot } from '../../../../src/server/platform/database/contract.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
 import { Database } from '../../../../src/server/platform/database/postgres/database.ts';
 import { lacksCommit } from '../../../../src/server/platform/database/postgres/gate.ts';
@@ -98,10 +98,10 @@ test('a migration that a later release has overtaken does not put the schema bac
 test('malformed arguments never reach the database', async (t) => {
   const { sent } = script(t);
   const store = await openPostgresStore(address);
-  const cut = await store.cut();
+  const readSnapshot = await store.readSnapshot();
   sent.length = 0;
   await assertRefusesMalformedCalls(store);
-  await assert.rejects(cut.next('1; DROP SCHEMA lockholm'), RangeError);
+  await assert.rejects(readSnapshot.next('1; DROP SCHEMA lockholm'), RangeError);
   assert.deepEqual(sent, []);
 });
 
@@ -170,7 +170,7 @@ test('a commit of another database, or from before an accepted loss, is not miss
 
 test('a restore writes nothing into a database that has rows', async (t) => {
   const { database, sent } = script(t, { stored_row: [{}] });
-  await assert.rejects(loadRows(database, {} as StoreCut, 'restore'), { code: 'conflict' });
+  await assert.rejects(loadRows(database, {} as ReadSnapshot, 'restore'), { code: 'conflict' });
   assert.equal(sent.at(-1), 'ROLLBACK');
 });
 

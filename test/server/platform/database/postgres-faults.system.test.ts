@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { commitsForHosts } from '../../../../src/server/log-tree/host-commits.ts';
 import { PostgresJournalStore } from '../../../../src/server/platform/audit/journal/postgres-store.ts';
-import type { StoreCut } from '../../../../src/server/platform/database/contract.ts';
+import type { ReadSnapshot } from '../../../../src/server/platform/database/contract.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
 import { connectToStore } from '../../../../src/server/platform/database/postgres/connect.ts';
 import { enterGate } from '../../../../src/server/platform/database/postgres/gate.ts';
@@ -78,9 +78,9 @@ async function assertNodesAgree(t: TestContext, url: string) {
       versions,
       Array.from({ length: 40 }, (_, i) => [i + 1, i + 1]),
     );
-    const cut = await store.cut();
-    assert.deepEqual(ids(await cut.next()), ['counter']);
-    await cut.close();
+    const readSnapshot = await store.readSnapshot();
+    assert.deepEqual(ids(await readSnapshot.next()), ['counter']);
+    await readSnapshot.close();
   }
 }
 
@@ -368,7 +368,7 @@ test('of two restores that both found the database empty, the second is refused'
   const other = await open(t, url);
   const cutOf = (id: string) => {
     const pages = [[row(id)]];
-    return { position: '1', next: async () => pages.pop() ?? [] } as unknown as StoreCut;
+    return { position: '1', next: async () => pages.pop() ?? [] } as unknown as ReadSnapshot;
   };
   const { paused, reached, resume } = pauseAt(cutOf('first'), 'next');
   const first = loadRows(one.database, paused, crypto.randomUUID());

@@ -6,7 +6,7 @@ import { SharedBacklog } from '../../../../src/server/backup/nodes/shared-backlo
 import { noAmounts } from '../../../../src/server/platform/database/charges.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
 import { Database, prepare } from '../../../../src/server/platform/database/postgres/database.ts';
-import { breakHistory } from '../../../../src/server/platform/database/postgres/loader.ts';
+import { resetChangeFeed } from '../../../../src/server/platform/database/postgres/loader.ts';
 import { DatabaseSpace } from '../../../../src/server/platform/database/postgres/space.ts';
 import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';
 import { sql, startPostgres } from '../../../support/postgres.ts';
@@ -61,7 +61,7 @@ test('a roll forward resets the counts of objects only if a recount will follow'
     ['node', 1],
     ['ledger-count', 0],
   ] as const) {
-    await breakHistory(database, [emptied], '100');
+    await resetChangeFeed(database, [emptied], '100');
     assert.deepEqual(await database.query('SELECT row_count::int AS count FROM lockholm.ledger'), [
       { count },
     ]);

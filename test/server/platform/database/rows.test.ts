@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import type { Row, Store, TableName } from '../../../../src/server/platform/database/contract.ts';
 import { macText } from '../../../../src/server/platform/database/row-content.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import { type FrontRows, RowError } from '../../../../src/server/platform/database/rows-contract.ts';
+import { type ApiProcessRows, RowError } from '../../../../src/server/platform/database/rows-contract.ts';
 import { untypedTable } from '../../../../src/server/platform/database/table.ts';
 import { deleteRow } from '../../../support/rows.ts';
 import { isCode } from './fixtures.ts';
@@ -43,7 +43,7 @@ class HeldReads {
       position: () => store.position(),
       erase: () => store.erase(),
       eraseAll: () => store.eraseAll(),
-      cut: () => store.cut(),
+      readSnapshot: () => store.readSnapshot(),
       verify: () => store.verify(),
       damage: () => store.damage(),
       close: () => store.close(),
@@ -65,7 +65,7 @@ describe('authenticated rows', () => {
   let opened: Awaited<ReturnType<typeof temporaryStore>>;
   let authenticator: HmacAuthenticator;
   let held: HeldReads;
-  let rows: FrontRows;
+  let rows: ApiProcessRows;
   beforeEach(async () => {
     opened = await temporaryStore({ keepChanges: 50 });
     authenticator = new HmacAuthenticator();
@@ -348,29 +348,29 @@ describe('authenticated rows', () => {
   });
 
   it('every front sees committed data, in any order of reads and commits', async () => {
-    const fronts = [rows, await another(), await another()];
+    const apiProcesses = [rows, await another(), await another()];
     await rows.commit({ put: [put('n', '0')] });
     let committed = 0;
-    const work = async (front: FrontRows) => {
+    const work = async (apiProcess: ApiProcessRows) => {
       for (let done = 0; done < 25; ) {
-        const found = await front.get(values, 'n');
+        const found = await apiProcess.get(values, 'n');
         assert(found);
         const next = Number(found.value.name) + 1;
         try {
-          await front.commit(values.update(found, { name: String(next) }));
+          await apiProcess.commit(values.update(found, { name: String(next) }));
           done += 1;
           committed += 1;
-          const cached = front.peek(values, 'n');
+          const cached = apiProcess.peek(values, 'n');
           assert(!cached || Number(cached.value.name) >= next);
         } catch (error) {
           if (!isCode('conflict')(error)) throw error;
         }
       }
     };
-    await Promise.all([...fronts, ...fronts].map(work));
-    for (const front of fronts) {
-      await front.refresh();
-      assert.equal(await name('n', front), String(committed));
+    await Promise.all([...apiProcesses, ...apiProcesses].map(work));
+    for (const apiProcess of apiProcesses) {
+      await apiProcess.refresh();
+      assert.equal(await name('n', apiProcess), String(committed));
     }
   });
 });

@@ -75,10 +75,10 @@ describe('erasing all deleted rows', () => {
     const { store, file } = opened;
     try {
       const { live } = await churn(store, 11, 400);
-      const cut = await store.cut();
+      const readSnapshot = await store.readSnapshot();
       const erasing = store.eraseAll();
-      assert((await cut.next()).length > 0);
-      await cut.close();
+      assert((await readSnapshot.next()).length > 0);
+      await readSnapshot.close();
       assert.equal(await erasing, 'erased');
       assert.deepEqual(marksIn([file, `${file}-wal`]), live);
     } finally {
@@ -99,9 +99,9 @@ describe('erasing all deleted rows', () => {
     for (let reads = 0; reads < 3; reads += 1) assert.equal((await store.get('key', 'a'))?.version, 1);
     const later = Promise.all([
       track('delete', store.commit({ delete: [{ table: 'key', id: 'a', version: 1 }] })),
-      track('cut', store.cut()).then(async (cut) => {
-        assert.deepEqual(await cut.next(), []);
-        await cut.close();
+      track('readSnapshot', store.readSnapshot()).then(async (readSnapshot) => {
+        assert.deepEqual(await readSnapshot.next(), []);
+        await readSnapshot.close();
       }),
       track('erase again', store.eraseAll()),
     ]);

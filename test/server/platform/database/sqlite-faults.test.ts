@@ -183,14 +183,14 @@ for (const [commits, keepChanges, feedStart] of [
   test(`after ${commits} commits, a feed that keeps ${keepChanges} begins at ${feedStart}`, async (t) => {
     const { call } = await serve(t, keepChanges);
     await Promise.all(Array.from({ length: commits }, () => call('commit', { change: {} })));
-    assert.equal((await call('cut', {})).feedStart, feedStart);
+    assert.equal((await call('readSnapshot', {})).feedStart, feedStart);
     await call('close', {});
   });
 
 test('a store that has lost its position or a table says so', async (t) => {
   const { db, call } = await serve(t);
   db.exec('DELETE FROM meta; DROP TABLE ledger');
-  for (const op of ['position', 'cut'] as const)
+  for (const op of ['position', 'readSnapshot'] as const)
     await assert.rejects(call(op, {}), { code: 'corrupt', message: /lost its position/ });
   await assert.rejects(call('usage', { account: undefined }), {
     code: 'unavailable',
@@ -200,9 +200,9 @@ test('a store that has lost its position or a table says so', async (t) => {
 
 test('a closed cut is not read, and a closed store is not erased', async (t) => {
   const { call } = await serve(t);
-  const { cut } = await call('cut', {});
-  await call('closeCut', { cut });
-  await assert.rejects(call('readLedger', { cut }), { message: /was cancelled/ });
+  const { readSnapshot } = await call('readSnapshot', {});
+  await call('closeReadSnapshot', { readSnapshot });
+  await assert.rejects(call('readLedger', { readSnapshot }), { message: /was cancelled/ });
   await call('close', {});
   for (const op of ['erase', 'eraseAll'] as const)
     await assert.rejects(call(op, {}), { message: 'the store is closed' });
@@ -233,9 +233,9 @@ test("the writes that a snapshot has kept in the WAL are not copied on the store
   using workers = holdThreads();
   const put = (id: string, text?: string) => call('commit', { change: { put: [row(id, 1, text)] } });
   const size = 20_000_000;
-  const { cut } = await call('cut', {});
+  const { readSnapshot } = await call('readSnapshot', {});
   await put('during the snapshot', 'x'.repeat(size));
-  await call('closeCut', { cut });
+  await call('closeReadSnapshot', { readSnapshot });
   await put('after the snapshot');
   assert.ok(fs.statSync(path).size < size, 'a commit has copied the WAL');
 
@@ -265,9 +265,9 @@ test('writes that outrun the copy of the WAL wait for the next one', async (t) =
   const { call } = await serve(t);
   using workers = holdThreads();
   const put = (id: string, text?: string) => call('commit', { change: { put: [row(id, 1, text)] } });
-  const { cut } = await call('cut', {});
+  const { readSnapshot } = await call('readSnapshot', {});
   await put('during the snapshot', 'x'.repeat(17_000_000));
-  await call('closeCut', { cut });
+  await call('closeReadSnapshot', { readSnapshot });
   const first = await workers.next();
   await first(() => put('during the copy', 'x'.repeat(18_000_000)));
   const second = await workers.next();

@@ -129,13 +129,13 @@ test('the row of an object takes at most twice its size', async (t) => {
 test('changes continue while an erasure waits for a cut or for another process', async (t) => {
   const { store, file } = await open(t);
   await store.commit({ put: [row('a', 1, 'MARK0000001;', 'material')] });
-  const cut = await store.cut();
+  const readSnapshot = await store.readSnapshot();
   using reader = new DatabaseSync(file, { readOnly: true });
   reader.exec('BEGIN; SELECT * FROM row');
   await store.commit({ delete: [{ table: 'material', id: 'a', version: 1 }] });
   const erasing = store.erase();
   await store.commit({ put: [row('beside the cut')] });
-  await cut.close();
+  await readSnapshot.close();
   for (const id of ['b', 'c']) await store.commit({ put: [row(id)] });
   assert.equal(await Promise.race([erasing, 'waiting']), 'waiting');
   await assert.rejects(erasing, isCode('unavailable'));

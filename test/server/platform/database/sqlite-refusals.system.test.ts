@@ -69,11 +69,11 @@ describe('an invalid store file', () => {
     writeFileSync(path, bytes);
     const store = await openSqliteStore(path);
     try {
-      const cut = await store.cut();
+      const readSnapshot = await store.readSnapshot();
       await assert.rejects(store.scan('key', '', { limit: 1000 }), isCode('corrupt'));
       await store.commit({ put: [row('new')] });
       assert.ok(await store.get('key', 'r199'));
-      assert.deepEqual(await cut.ledger(), []);
+      assert.deepEqual(await readSnapshot.ledger(), []);
     } finally {
       await store.close();
     }

@@ -251,25 +251,25 @@ function lifetime(store: () => Store, opened: () => OpenStore): void {
 
   it('cuts between the writes that were called before and after', async () => {
     const { position } = await store().commit({ put: [row('old'), row('gone')] });
-    const [before, cut] = await Promise.all([
+    const [before, readSnapshot] = await Promise.all([
       store().commit({
         put: [row('before')],
         delete: [{ table: 'key', id: 'gone', version: 1 }],
       }),
-      store().cut(),
+      store().readSnapshot(),
       store().commit({ put: [row('after'), row('old', 2)] }),
     ]);
     const page = async (since?: string) =>
-      (await cut.next(since)).map(({ id, version }) => `${id} ${version}`).sort();
-    assert.equal(cut.position, before.position);
+      (await readSnapshot.next(since)).map(({ id, version }) => `${id} ${version}`).sort();
+    assert.equal(readSnapshot.position, before.position);
     assert.deepEqual([await page(position), await page(position)], [['before 1', 'gone 0'], []]);
     assert.deepEqual([await page(), await page()], [['before 1', 'old 1'], []]);
-    const ids = async (table: string) => (await cut.nextOf(table)).map(({ id }) => id);
+    const ids = async (table: string) => (await readSnapshot.nextOf(table)).map(({ id }) => id);
     assert.deepEqual(
       [await ids('upload-part'), await ids('key'), await ids('key')],
       [[], ['before', 'old'], []],
     );
-    await cut.close();
+    await readSnapshot.close();
   });
 
   it('refuses calls after it was closed', async () => {

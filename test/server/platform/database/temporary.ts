@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import type { FrontRows } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../../../src/server/platform/database/rows-contract.ts';
 import {
   openSqliteStore,
   type SqliteOptions,
@@ -45,5 +45,5 @@ export async function temporaryDatabase(t: { after(cleanUp: () => Promise<void>)
   return { store, rows: await openRows(store, new HmacAuthenticator()) };
 }
 
-export const temporaryRows = async (t: Parameters<typeof temporaryDatabase>[0]): Promise<FrontRows> =>
+export const temporaryRows = async (t: Parameters<typeof temporaryDatabase>[0]): Promise<ApiProcessRows> =>
   (await temporaryDatabase(t)).rows;

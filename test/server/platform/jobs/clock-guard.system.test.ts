@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import type { FrontRows } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { untypedTable } from '../../../../src/server/platform/database/table.ts';
 import { ClockGuard } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner, schedule } from '../../../../src/server/platform/jobs/job-runner.ts';
@@ -16,7 +16,7 @@ const HOUR_MS = 3_600_000;
 
 describe('the last known time in the store', () => {
   let opened: Awaited<ReturnType<typeof temporaryStore>>;
-  let rows: FrontRows;
+  let rows: ApiProcessRows;
   beforeEach(async () => {
     opened = await temporaryStore();
     rows = await openRows(opened.store, new HmacAuthenticator());

@@ -187,11 +187,11 @@ test('the leader removes the row of a lost node a day after its last heartbeat',
   const { database, a } = await setUp(t);
   database.time += DAY_MS;
   await a.election.beat();
-  assert.equal((await a.election.readRoster()).nodes.length, 2);
+  assert.equal((await a.election.readMembership()).nodes.length, 2);
   database.time += 1;
   await a.election.beat();
   assert.deepEqual(
-    (await a.election.readRoster()).nodes.map(({ id }) => id),
+    (await a.election.readMembership()).nodes.map(({ id }) => id),
     ['a'],
   );
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import type { Json } from '../../../../src/base/text/json.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import type { FrontRows } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { ClockGuard } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { hasOverdueJob, jobTable } from '../../../../src/server/platform/jobs/job-record.ts';
 import { type JobHandler, JobRunner, schedule } from '../../../../src/server/platform/jobs/job-runner.ts';
@@ -11,7 +11,7 @@ import { temporaryStore } from '../database/temporary.ts';
 
 describe('jobs during which the process dies', () => {
   let opened: Awaited<ReturnType<typeof temporaryStore>>;
-  let rows: FrontRows;
+  let rows: ApiProcessRows;
   let now: number;
   let logged: string[];
   beforeEach(async () => {

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import type { Json } from '../../../../src/base/text/json.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import type { FrontRows } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { ApiProcessRows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { ClockGuard } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { jobTable } from '../../../../src/server/platform/jobs/job-record.ts';
 import {
@@ -23,7 +23,7 @@ const START = Date.UTC(2026, 0, 1);
 describe('durable jobs', () => {
   let opened: Awaited<ReturnType<typeof temporaryStore>>;
   let authenticator: HmacAuthenticator;
-  let rows: FrontRows;
+  let rows: ApiProcessRows;
   let now: number;
   let logged: string[];
   let runners: JobRunner[];
@@ -234,7 +234,7 @@ describe('durable jobs', () => {
   it('run on one of two fronts, whichever is quicker', async () => {
     const { ran, handler } = recorder();
     for (let i = 0; i < 20; i += 1) await plan(`j${i}`);
-    const fronts = await Promise.all(
+    const apiProcesses = await Promise.all(
       ['a', 'b'].map(async (owner) =>
         runner(
           { work: handler },
@@ -242,7 +242,7 @@ describe('durable jobs', () => {
         ),
       ),
     );
-    while ((await jobs()).length > 0) await Promise.all(fronts.map(settle));
+    while ((await jobs()).length > 0) await Promise.all(apiProcesses.map(settle));
     assert.deepEqual(ran.toSorted(), Array.from({ length: 20 }, (_, i) => `j${i}`).toSorted());
   });
 

@@ -10,7 +10,7 @@ import { encodeReceipt, RECEIPT_PREFIX } from '../../../../src/keys/hsm/protocol
 import { hsmStates, modes } from '../../../../src/keys/hsm/protocol/values.ts';
 import { HostClient } from '../../../../src/keys/hsm-host/client.ts';
 import { HsmHosts } from '../../../../src/keys/hsm-host/hosts.ts';
-import { type HsmStatus, toFront, toHost } from '../../../../src/keys/hsm-host/messages.ts';
+import { type HsmStatus, toApiProcess, toHost } from '../../../../src/keys/hsm-host/messages.ts';
 import { Ledger } from '../../../../src/server/platform/api/ledger.ts';
 import type { Journal } from '../../../../src/server/platform/audit/contract.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
@@ -153,7 +153,7 @@ export async function start(t: TestContext, answers: Answers = {}, hsmIds = [hsm
   };
   const routes = routesOf(toHost, { ...usual, ...listing([]), ...answers } as Handlers<typeof toHost>);
   const [near, far] = await makePair();
-  const link = new HsmLink(far, toFront, { routes, pauseWhenBlocked: false });
+  const link = new HsmLink(far, toApiProcess, { routes, pauseWhenBlocked: false });
   client.attach(near);
   t.after(async () => {
     link.close();

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { QUORUM_TAG } from '../../../../src/base/aws/quorum-tag.ts';
-import { SECRETS_TAG, WITH_KEEPER } from '../../../../src/base/aws/secrets-tag.ts';
+import { SECRETS_TAG, WITH_HOLDER } from '../../../../src/base/aws/secrets-tag.ts';
 import { modes } from '../../../../src/keys/hsm/protocol/values.ts';
 import { tagsOf } from '../../../../src/server/services/cloudhsm/cluster/describe.ts';
 import { progressOf } from '../../../../src/server/services/cloudhsm/cluster/progress.ts';
@@ -16,11 +16,11 @@ const TWO = { size: 2, since: 10, givenPasswords: 0 };
 async function startCluster(t: TestContext) {
   const { parts, report, stored } = await start(t, {}, [hsmId, SECOND]);
   /** Applies all updates that are due, and returns the quorum in the row. */
-  const settle = async (isRationed = false) => {
+  const settle = async (isRateLimited = false) => {
     for (
-      let step = progressOf(await stored(), parts, isRationed);
+      let step = progressOf(await stored(), parts, isRateLimited);
       step;
-      step = progressOf(await stored(), parts, isRationed)
+      step = progressOf(await stored(), parts, isRateLimited)
     )
       await parts.rows.commit(step.change);
     return (await stored()).value.quorum ?? undefined;
@@ -67,7 +67,7 @@ test('a machine whose updates are rationed can lose its quorum, but not gain one
 
 test('the statement about the keeper needs a quorum, and lapses when the code may be known again', async (t) => {
   const { parts, report, reportAll, stored, settle, tag } = await startCluster(t);
-  await assert.rejects(tag(WITH_KEEPER), /only in a cluster with manual unlock and a quorum/);
+  await assert.rejects(tag(WITH_HOLDER), /only in a cluster with manual unlock and a quorum/);
   await reportAll(TWO);
   const events = {
     'another value of the tag': () => tag('elsewhere'),
@@ -78,11 +78,11 @@ test('the statement about the keeper needs a quorum, and lapses when the code ma
   };
   for (const [name, happen] of Object.entries(events)) {
     await settle();
-    await tag(WITH_KEEPER);
+    await tag(WITH_HOLDER);
     assert.equal((await settle())?.keeperSince, 20);
     await happen();
     const quorum = await settle();
     assert.deepEqual([quorum?.size, quorum?.keeperSince], [2, undefined], name);
   }
-  await assert.rejects(tag(WITH_KEEPER), /only in a cluster with manual unlock and a quorum/);
+  await assert.rejects(tag(WITH_HOLDER), /only in a cluster with manual unlock and a quorum/);
 });

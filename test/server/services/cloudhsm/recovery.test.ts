@@ -8,7 +8,7 @@ import {
   restoreHsm,
 } from '../../../../src/server/services/cloudhsm/machines/recovery.ts';
 import { createHsm } from '../../../../src/server/services/cloudhsm/operations/create-hsm.ts';
-import { giveUpHsmHost } from '../../../../src/server/services/cloudhsm/operator/give-up-hsm-host.ts';
+import { markHsmHostLost } from '../../../../src/server/services/cloudhsm/operator/give-up-hsm-host.ts';
 import { MAX_HSMS } from '../../../../src/server/services/cloudhsm/rules/new-cluster.ts';
 import { newCall } from '../../../support/calls.ts';
 
@@ -121,7 +121,7 @@ test('only an unreachable host can be given up, and a cluster with another keeps
     machines: ids.map((id) => ({ id, names: [id] })),
     hsms: ids.map((machine) => ({ machine })),
   };
-  const operation = giveUpHsmHost({
+  const operation = markHsmHostLost({
     clusters: { everywhere: () => [{ value }] },
     host: { remote: [{ machineId: 'alive' }] },
     images: { newestOf: () => undefined },

@@ -8,7 +8,7 @@ import { externalStoreTable } from '../../../../src/server/services/kms/external
 import { granteeTable } from '../../../../src/server/services/kms/grants.ts';
 import { keyTable } from '../../../../src/server/services/kms/key.ts';
 import { keyStoreRowId } from '../../../../src/server/services/kms/key-store.ts';
-import { materialIdOf, OrderKeys } from '../../../../src/server/services/kms/legal-order-keys.ts';
+import { LegalOrderKeys, materialIdOf } from '../../../../src/server/services/kms/legal-order-keys.ts';
 import {
   destroyWhenDue,
   expireWhenDue,
@@ -220,7 +220,7 @@ test(
 );
 
 test('a legal order states why a ciphertext is withheld', async () => {
-  const keys = new OrderKeys(kms.kms, kms.clock);
+  const keys = new LegalOrderKeys(kms.kms, kms.clock);
   const given = { KeyId, CiphertextBlob: Buffer.from(CiphertextBlob).toString('base64') };
   assert.deepEqual(Buffer.from((await keys.decrypt(ACCOUNT, given)).plaintext), Plaintext);
   assert.equal(materialIdOf({ ...given, EncryptionAlgorithm: OAEP }), '');
@@ -239,7 +239,7 @@ test('a legal order never uses a key in a CloudHSM key store, and states whether
     ['discarded', /that is disconnected/],
   ] as const) {
     const key = { value: { origin: 'AWS_CLOUDHSM' }, store: { type: 'AWS_CLOUDHSM', credential: { state } } };
-    const keys = new OrderKeys({ keys: { get: async () => key } } as never, kms.clock);
+    const keys = new LegalOrderKeys({ keys: { get: async () => key } } as never, kms.clock);
     const given = { KeyId, CiphertextBlob: Buffer.from(CiphertextBlob).toString('base64') };
     await assert.rejects(keys.decrypt(ACCOUNT, given), reason);
   }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { KEY_ID_TAG, KEY_SOURCE_TAG, statedHeaders } from '../../../../src/base/aws/migration.ts';
+import { KEY_ID_TAG, KEY_SOURCE_TAG, sourceHeaders } from '../../../../src/base/aws/migration.ts';
 import {
   type AnyCall,
   anyCaller,
@@ -39,10 +39,10 @@ const keeping = (id: string) => ({
 
 const OLD = '2020-02-03T04:05:06.000Z';
 const stating = (version: string, previous?: string, date = OLD) => ({
-  [statedHeaders.source]: 'aws',
-  [statedHeaders.version]: encodeURIComponent(version),
-  [statedHeaders.date]: date,
-  ...(previous && { [statedHeaders.after]: encodeURIComponent(previous) }),
+  [sourceHeaders.source]: 'aws',
+  [sourceHeaders.version]: encodeURIComponent(version),
+  [sourceHeaders.date]: date,
+  ...(previous && { [sourceHeaders.after]: encodeURIComponent(previous) }),
 });
 const copy = (path: string, ...version: Parameters<typeof stating>) =>
   s3('PUT', path, { body: version[0], headers: stating(...version) });
@@ -164,7 +164,7 @@ test('a mirrored deletion removes only a copy and rewinds its mark, until the cu
   for (const refused of [
     await remove('/mirror/own', own, stating('v1')),
     await remove('/mirror/a', second, stating('v1')),
-    await remove('/mirror/a', second, { ...stating('v2'), [statedHeaders.source]: 'other' }),
+    await remove('/mirror/a', second, { ...stating('v2'), [sourceHeaders.source]: 'other' }),
   ])
     assert.equal(refused.code, 'ChangedSinceCopy');
   succeeded(await remove('/mirror/a', second, stating('v2')));
@@ -174,7 +174,7 @@ test('a mirrored deletion removes only a copy and rewinds its mark, until the cu
     call('lockholm:PutMigrationRecord', { Source: 'other', Name, Value, Expected });
   const Name = 'cutover arn:aws:s3:::mirror';
   succeeded(await put(Name, 'opening'));
-  const other = { ...stating('v1'), [statedHeaders.source]: 'other' };
+  const other = { ...stating('v1'), [sourceHeaders.source]: 'other' };
   assert.equal((await s3('PUT', '/mirror/b', { headers: other })).code, 'BucketCutOver');
   succeeded(await put(Name, 'mirror', 'opening'));
   const third = idOf(await s3('PUT', '/mirror/b', { headers: other }));
@@ -204,12 +204,12 @@ test('a stated date does not shorten the default retention', async () => {
 test('incomplete or malformed statements are refused, and so is one on a copy', async () => {
   succeeded(await s3('PUT', '/refused'));
   for (const headers of [
-    { [statedHeaders.date]: OLD },
-    { [statedHeaders.exposures]: 'aws=1' },
-    { ...stating('v1'), [statedHeaders.date]: 'yesterday' },
-    { ...stating('v1'), [statedHeaders.source]: 'a b' },
-    { ...stating('v1'), [statedHeaders.version]: '%' },
-    { ...stating('v1'), [statedHeaders.exposures]: 'aws=soon' },
+    { [sourceHeaders.date]: OLD },
+    { [sourceHeaders.exposures]: 'aws=1' },
+    { ...stating('v1'), [sourceHeaders.date]: 'yesterday' },
+    { ...stating('v1'), [sourceHeaders.source]: 'a b' },
+    { ...stating('v1'), [sourceHeaders.version]: '%' },
+    { ...stating('v1'), [sourceHeaders.exposures]: 'aws=soon' },
   ])
     assert.equal((await s3('PUT', '/refused/a', { headers })).code, 'InvalidArgument');
   const headers = { ...stating('v1'), 'x-amz-copy-source': '/refused/b' };

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { KEY_ID_TAG, KEY_SOURCE_TAG, statedHeaders } from '../../../../src/base/aws/migration.ts';
+import { KEY_ID_TAG, KEY_SOURCE_TAG, sourceHeaders } from '../../../../src/base/aws/migration.ts';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { lockholmService } from '../../../../src/server/services/lockholm/index.ts';
 import { xksService } from '../../../../src/server/services/xks/index.ts';
@@ -51,9 +51,9 @@ const Tags = [
   { TagKey: KEY_SOURCE_TAG, TagValue: 'aws' },
 ];
 const headers = {
-  [statedHeaders.source]: 'aws',
-  [statedHeaders.version]: 'v1',
-  [statedHeaders.date]: '2020-02-03T04:05:06.000Z',
+  [sourceHeaders.source]: 'aws',
+  [sourceHeaders.version]: 'v1',
+  [sourceHeaders.date]: '2020-02-03T04:05:06.000Z',
 };
 const requests = [
   ...(await samplesFor(lockholmService, parts)),

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { mergeExposures } from '../../../../src/base/aws/exposures.ts';
-import { statedHeaders } from '../../../../src/base/aws/migration.ts';
+import { sourceHeaders } from '../../../../src/base/aws/migration.ts';
 import { JobRunner } from '../../../../src/server/platform/jobs/job-runner.ts';
 import {
   copyMarkJobs,
@@ -16,10 +16,10 @@ import { clock, kms, LOCKABLE, rows, send } from './in-process.ts';
 
 const copy = (path: string, year: number, after?: number) =>
   send('PUT', path, '', {
-    [statedHeaders.source]: 'aws',
-    [statedHeaders.version]: `v${year}`,
-    [statedHeaders.date]: `${year}-01-01T00:00:00Z`,
-    ...(after && { [statedHeaders.after]: `v${after}` }),
+    [sourceHeaders.source]: 'aws',
+    [sourceHeaders.version]: `v${year}`,
+    [sourceHeaders.date]: `${year}-01-01T00:00:00Z`,
+    ...(after && { [sourceHeaders.after]: `v${after}` }),
   });
 
 test('a copy backdates when its predecessor became noncurrent only while no lifecycle rule can act on that', async () => {

@@ -95,9 +95,10 @@ for (const table of ['object', 'object-version', 'upload-part'])
   });
 
 test('a row that a scan repeats does not make up for a hidden one', async (t) => {
-  const cut = await store.cut();
-  const nextOf = async (table: string) => (await cut.nextOf(table)).map((row, _, [first = row]) => first);
-  t.mock.method(store, 'cut', async () => ({ ...cut, nextOf }), { times: 1 });
+  const readSnapshot = await store.readSnapshot();
+  const nextOf = async (table: string) =>
+    (await readSnapshot.nextOf(table)).map((row, _, [first = row]) => first);
+  t.mock.method(store, 'readSnapshot', async () => ({ ...readSnapshot, nextOf }), { times: 1 });
   await assert.rejects(runSweep(), UnconfirmedError);
   await recount(counting);
 });

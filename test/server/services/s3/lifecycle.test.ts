@@ -5,7 +5,7 @@ import { after, before, beforeEach, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import type { LifecycleRule } from '../../../../src/server/services/s3/model/lifecycle/lifecycle.ts';
 import {
-  type Ended,
+  type LifecycleEvent,
   type LifecycleParts,
   runLifecycles,
 } from '../../../../src/server/services/s3/model/lifecycle/lifecycle-runner.ts';
@@ -91,7 +91,7 @@ async function makeBucket(rules: readonly Partial<LifecycleRule>[], more: object
   };
 }
 
-const ended: Ended[] = [];
+const ended: LifecycleEvent[] = [];
 let isSuspended = false;
 async function runAt(days: number, mayDestroy = true, afterCommit = async () => {}): Promise<void> {
   kms.clock.time = START + days * DAY_MS;

@@ -16,10 +16,10 @@ import {
 import { ObjectKey } from '../../../../src/server/services/s3/envelope/object-key.ts';
 import {
   encodePartList,
-  openPartHead,
+  openPartMetadata,
   openPartSums,
   parsePartList,
-  sealPartHead,
+  sealPartMetadata,
   sealPartSums,
 } from '../../../../src/server/services/s3/envelope/part-list.ts';
 import { s3RootBinding } from '../../../../src/server/services/s3/envelope/s3-root.ts';
@@ -169,10 +169,10 @@ for (const vector of vectors.partLists) {
     const base64 = (text: string): string => hex(text).toString('base64');
     for (const { generation, json, sealed } of vector.parts) {
       const own = { ...binding, generation: hex(generation) };
-      const head = openPartHead(objectKey, own, base64(sealed));
+      const head = openPartMetadata(objectKey, own, base64(sealed));
       assert.deepEqual(head, JSON.parse(json));
-      assert.equal(sealPartHead(objectKey, own, head), base64(sealed));
-      assert.throws(() => openPartHead(objectKey, binding, base64(sealed)), { code: 'altered' });
+      assert.equal(sealPartMetadata(objectKey, own, head), base64(sealed));
+      assert.throws(() => openPartMetadata(objectKey, binding, base64(sealed)), { code: 'altered' });
     }
     await writeFile(folder.path('list'), hex(vector.file));
     const listKey = new BucketKey(hex(vector.bucketKey)).partsKey(binding, 0);
@@ -194,10 +194,10 @@ for (const vector of vectors.partLists) {
 for (const vector of vectors.heads) {
   test(`stored object vector: ${vector.name}`, () => {
     const key = new BucketKey(hex(vector.bucketKey));
-    const head = key.openHead(bindingOf(vector), hex(vector.sealed));
+    const head = key.openMetadata(bindingOf(vector), hex(vector.sealed));
     assert.deepEqual(head, JSON.parse(vector.json));
-    assert.equal(key.sealHead(bindingOf(vector), head).toString('hex'), vector.sealed);
-    assert.throws(() => key.openHead({ ...bindingOf(vector), key: 'other' }, hex(vector.sealed)), {
+    assert.equal(key.sealMetadata(bindingOf(vector), head).toString('hex'), vector.sealed);
+    assert.throws(() => key.openMetadata({ ...bindingOf(vector), key: 'other' }, hex(vector.sealed)), {
       code: 'altered',
     });
   });
@@ -205,11 +205,11 @@ for (const vector of vectors.heads) {
   test(`stored object vector: ${vector.name}, under a later bucket key`, () => {
     const [binding, head, first] = [bindingOf(vector), JSON.parse(vector.json), Buffer.alloc(32)];
     const key = new BucketKey(first, hex(vector.bucketKey));
-    const sealed = key.sealHead(binding, head);
+    const sealed = key.sealMetadata(binding, head);
     assert.equal(sealed.toString('hex'), `4c484255434b45544b45593100000001${vector.sealed}`);
-    assert.deepEqual(key.openHead(binding, sealed), head);
-    assert.deepEqual(key.openHead(binding, new BucketKey(first).sealHead(binding, head)), head);
-    assert.throws(() => new BucketKey(first).openHead(binding, sealed), { code: 'altered' });
+    assert.deepEqual(key.openMetadata(binding, sealed), head);
+    assert.deepEqual(key.openMetadata(binding, new BucketKey(first).sealMetadata(binding, head)), head);
+    assert.throws(() => new BucketKey(first).openMetadata(binding, sealed), { code: 'altered' });
   });
 }
 

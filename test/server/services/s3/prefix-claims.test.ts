@@ -13,7 +13,7 @@ import {
 import { ContentBucket } from '../../../../src/server/services/s3/content/bucket/content-bucket.ts';
 import { encodeMarker } from '../../../../src/server/services/s3/content/bucket/marker.ts';
 import { getClaim, Ownership } from '../../../../src/server/services/s3/content/bucket/ownership.ts';
-import { BucketUpkeep } from '../../../../src/server/services/s3/model/storage/bucket-maintenance.ts';
+import { BucketMaintenance } from '../../../../src/server/services/s3/model/storage/bucket-maintenance.ts';
 import { claimBucket } from '../../../../src/server/services/s3/model/storage/claim-content.ts';
 import { claimStorage } from '../../../../src/server/services/s3/operator/claim-storage.ts';
 import { newCall } from '../../../support/calls.ts';
@@ -45,9 +45,15 @@ async function claiming(t: TestContext, marker: typeof OWN, previous: string | n
   const ownership = new Ownership(bucket, rows);
   await ownership.record(OWN, previous, 0);
   const parts = { rows, clock: { now: () => 0 }, log: { error: () => undefined } };
-  const upkeep = new BucketUpkeep(bucket, ownership, parts as never);
-  t.after(() => upkeep.stop());
-  return { rows, client, ownership, upkeep, start: () => claimBucket(bucket, ownership, rows, tmpdir(), 0) };
+  const bucketMaintenance = new BucketMaintenance(bucket, ownership, parts as never);
+  t.after(() => bucketMaintenance.stop());
+  return {
+    rows,
+    client,
+    ownership,
+    bucketMaintenance,
+    start: () => claimBucket(bucket, ownership, rows, tmpdir(), 0),
+  };
 }
 
 test('a server that loses the race for the first marker withdraws its claim', async (t) => {
@@ -64,9 +70,9 @@ test('a node that comes late to write the first marker does not start a dispute'
 });
 
 test('a prefix that now belongs to another server stops the start, and cannot be claimed', async (t) => {
-  const { start, upkeep, client } = await claiming(t, FOREIGN);
+  const { start, bucketMaintenance, client } = await claiming(t, FOREIGN);
   await assert.rejects(start(), /now belongs to another server/);
-  await assert.rejects(async () => claimStorage(upkeep).run({}, call, null), {
+  await assert.rejects(async () => claimStorage(bucketMaintenance).run({}, call, null), {
     code: 'ConflictException',
     message: /belongs to another server/,
   });
@@ -85,14 +91,14 @@ test('a server starts without its marker only if the fault is the bucket’s', a
 });
 
 test('an outage of the database is not reported as a failure of the bucket', async (t) => {
-  const { upkeep, rows } = await claiming(t, OWN);
+  const { bucketMaintenance, rows } = await claiming(t, OWN);
   for (const [error, failure] of [
     [new StoreError('unavailable', 'no answer'), undefined],
     [new Error('a fault'), 'its upkeep failed: a fault'],
   ]) {
     t.mock.method(rows, 'getTogether', () => Promise.reject(error), { times: 1 });
-    await upkeep.start();
-    assert.equal(upkeep.failure, failure);
+    await bucketMaintenance.start();
+    assert.equal(bucketMaintenance.failure, failure);
   }
 });
 

@@ -25,7 +25,7 @@ test('space written for small objects while the engine was unavailable is reclai
   const files = await ObjectFiles.open(folder.path('objects'), assert.ifError);
   await using _ = { [Symbol.asyncDispose]: () => files.close() };
   const reclaimer = new StorageReclaimer({ rows, deletionGuard, files, packs, failed: assert.ifError });
-  const keys = { bucketKey: async () => ({ sealHead: () => Buffer.of() }) };
+  const keys = { bucketKey: async () => ({ sealMetadata: () => Buffer.of() }) };
   const s3 = { content: { packs, confirm: () => undefined }, reclaimer, rows, keys } as unknown as S3;
   const call = newCall();
   const put = async (): Promise<string> => {

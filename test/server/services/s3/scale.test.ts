@@ -127,7 +127,7 @@ test('a deleted version keeps the time of a large bucket back within its period,
 test('a damaged count is unknown and not zero, and is repaired without an operator', async () => {
   await newBucket('damaged');
   await using closing = new AsyncDisposableStack();
-  const repair = pauseAt(kms.store, 'cut');
+  const repair = pauseAt(kms.store, 'readSnapshot');
   await recount({ ...kms, tables });
   await startCounting({ rows, store: repair.paused, tables, closing, log: { warn: () => undefined } });
   const { name = '' } = (await rows.tallies('damaged'))?.[0] ?? {};

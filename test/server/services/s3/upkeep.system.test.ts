@@ -70,14 +70,14 @@ test(
 
     // A body counts only as it arrives. Another upload can take the space first, even in a new bucket.
     await s3('DELETE', '/limited-too/c');
-    const overtaken = await s3('PUT', '/limited/slow', {
+    const superseded = await s3('PUT', '/limited/slow', {
       body: Buffer.alloc(600 * KIB),
       beforeBody: async () => {
         await s3('PUT', '/limited-new');
         await expectPut(s3, '/limited-new/fast', Buffer.alloc(300 * KIB));
       },
     });
-    assert.equal(overtaken.code, 'QuotaExceeded');
+    assert.equal(superseded.code, 'QuotaExceeded');
     // The refused bytes are released, and a second layer of encryption does not count.
     const twoLayers = { 'x-amz-server-side-encryption': 'aws:kms:dsse' };
     await expectPut(s3, '/limited/rest', Buffer.alloc(300 * KIB), twoLayers);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { accessKeyTable } from '../../../../src/server/platform/auth/access-keys.ts';
-import { findLastingKeys } from '../../../../src/server/services/lockholm/people/long-term-keys.ts';
+import { findLongTermKeys } from '../../../../src/server/services/lockholm/people/long-term-keys.ts';
 import { describeOtherKeys } from '../../../../src/server/services/lockholm/people/remaining-access.ts';
 import { ACCOUNT } from '../../../support/kms.ts';
 import { overwriteRow } from '../../../support/rows.ts';
@@ -15,7 +15,7 @@ test('in a large account, the list has the root access key and counts the keys t
   for (let index = 0; index < 103; index++)
     await overwriteRow(rows, accessKeyTable.name, `AKIAAPP${index}`, { ...key, user: 'AIDAAPP' });
   await overwriteRow(rows, accessKeyTable.name, 'AKIAROOT', key);
-  const { keys } = await findLastingKeys(rows, ACCOUNT, () => true);
+  const { keys } = await findLongTermKeys(rows, ACCOUNT, () => true);
   const lastUse = t.mock.fn(async () => undefined);
   const items = await describeOtherKeys({ rows, lastUse }, keys);
   assert.equal(lastUse.mock.callCount(), 101);

@@ -11,7 +11,7 @@ import { accessKeyTable, callerOf } from '../../../../src/server/platform/auth/a
 import { Directory } from '../../../../src/server/platform/auth/directory/directory.ts';
 import { checkKeyCreator, personId, personTable } from '../../../../src/server/platform/auth/people.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../../src/server/platform/auth/theft.ts';
-import { findLastingKeys } from '../../../../src/server/services/lockholm/people/long-term-keys.ts';
+import { findLongTermKeys } from '../../../../src/server/services/lockholm/people/long-term-keys.ts';
 import type { IssuerSettings } from '../../../../src/server/services/sts/issuer-keys.ts';
 import { personClaims } from '../../../../src/server/services/sts/people.ts';
 import { WebIdentityVerifier } from '../../../../src/server/services/sts/web-identity.ts';
@@ -109,7 +109,7 @@ test('a damaged row admits no person, and a search for keys says that it may hav
   const key = { ...owner, status: 'Active', created: 0, token: '', person } as const;
   for (const id of ['AKIACLEO1', 'AKIACLEO2']) await overwriteRow(rows, accessKeyTable.name, id, key);
   await damageRow(kms, accessKeyTable.name, 'AKIACLEO1');
-  const { keys, isComplete } = await findLastingKeys(
+  const { keys, isComplete } = await findLongTermKeys(
     rows,
     ACCOUNT,
     (each) => each.person?.subject === 'cleo',

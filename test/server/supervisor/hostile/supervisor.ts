@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { nextSealPath, ServerSeal } from '../../../../src/keys/seal/server-seal.ts';
 import { loadSettings } from '../../../../src/server/settings/settings.ts';
-import { frontPlan } from '../../../../src/server/supervisor/api-process-sandbox.ts';
+import { apiProcessPlan } from '../../../../src/server/supervisor/api-process-sandbox.ts';
 import { claimHsmHome } from '../../../../src/server/supervisor/hsm-home.ts';
 import { LocalKeys } from '../../../../src/server/supervisor/local-keys.ts';
 import { startSupervisor } from '../../../../src/server/supervisor/supervisor.ts';
@@ -17,10 +17,10 @@ using hsmHome = await claimHsmHome(settings);
 const ownCode = { setting: 'test', path: join(import.meta.dirname, '../../..'), access: 'read' } as const;
 
 const supervisor = startSupervisor({
-  front: {
+  apiProcess: {
     main: join(import.meta.dirname, 'api-process.ts'),
     launcher: join(import.meta.dirname, 'launcher.ts'),
-    sandbox: () => frontPlan(settings, undefined, [ownCode]),
+    sandbox: () => apiProcessPlan(settings, undefined, [ownCode]),
     argv: attacks,
     settings: { ...flags, home: hsmHome.path },
     env: { ...process.env, NODE_OPTIONS: '' },

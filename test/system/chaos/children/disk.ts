@@ -2,7 +2,7 @@
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const PATIENCE_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 
 /** Until not a byte more fits. */
 export function fill(ballast: string): void {
@@ -19,7 +19,7 @@ export function fill(ballast: string): void {
 
 /** False when it is not within some seconds. */
 export async function eventually(is: () => Promise<boolean>): Promise<boolean> {
-  for (const deadline = performance.now() + PATIENCE_MS; performance.now() < deadline; await sleep(50))
+  for (const deadline = performance.now() + TIMEOUT_MS; performance.now() < deadline; await sleep(50))
     if (await is()) return true;
   return false;
 }

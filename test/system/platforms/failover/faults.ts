@@ -111,7 +111,7 @@ export const faults: Readonly<Record<string, Fault>> = {
     async cause(site, ledger) {
       const [node, from] = [await site.leader(), logSizes(site)];
       await untilBack(site, node, async () => {
-        node.signalFront('SIGKILL');
+        node.signalApiProcess('SIGKILL');
         await node.server.kill();
         await untilReplaced(site, node, from);
         await ledger.grows(2);
@@ -124,7 +124,7 @@ export const faults: Readonly<Record<string, Fault>> = {
       const [node, from] = [await site.leader(), logSizes(site)];
       const signal = (name: NodeJS.Signals) => {
         process.kill(node.server.pid, name);
-        node.signalFront(name);
+        node.signalApiProcess(name);
       };
       await untilBack(site, node, async () => {
         signal('SIGSTOP');

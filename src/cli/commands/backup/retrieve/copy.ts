@@ -2,9 +2,9 @@
  * Copies the object versions that plan.ts selects from the restored backup to the live server, using the
  * copier of `lockholm migrate`. A version that cannot be restored is reported, and does not stop the others.
  */
-import { HISTORY_PARAMETER, statedHeaders } from '../../../../base/aws/migration.ts';
+import { HISTORY_PARAMETER, sourceHeaders } from '../../../../base/aws/migration.ts';
 import type { Headers } from '../../migrate/objects/connection.ts';
-import { BucketCopy, isOvertaken } from '../../migrate/objects/copy.ts';
+import { BucketCopy, isSuperseded } from '../../migrate/objects/copy.ts';
 import { addressOf } from '../../migrate/objects/details.ts';
 import { isTransient, reportError } from '../../migrate/objects/errors.ts';
 import { forEachPlan } from '../../migrate/objects/for-each-key.ts';
@@ -15,7 +15,7 @@ import { needsVersioning, originOf, planKey, planRetrieval, type RetrievalPlan, 
 import { reportSkipped } from './problems.ts';
 
 /** The key history of a delete marker, which is empty because no KMS key has ever encrypted it. */
-const NO_HISTORY = { [statedHeaders.history]: Buffer.from('{"earlier":[]}').toString('base64') };
+const NO_HISTORY = { [sourceHeaders.history]: Buffer.from('{"earlier":[]}').toString('base64') };
 
 /**
  * Copies all selected objects. `token` is the result of RetrieveObjects. Reports problems and rejects in the
@@ -28,14 +28,14 @@ export async function copySelection(job: RetrievalJob, token: string): Promise<v
   const write: Write = async (plan, version, top) => {
     const { key, there } = plan;
     const history = version.size === undefined ? NO_HISTORY : await readHistory(job, key, version);
-    const described: Headers = { ...history, [statedHeaders.retrieval]: token };
+    const described: Headers = { ...history, [sourceHeaders.retrieval]: token };
     const stated = {
-      [statedHeaders.retrieval]: token,
-      [statedHeaders.history]: described[statedHeaders.history] ?? '',
-      [statedHeaders.version]: encodeURIComponent(originOf(version)),
-      [statedHeaders.date]: new Date(version.date).toISOString(),
-      ...(top && { [statedHeaders.after]: `${top.id}:${Math.floor(top.date / 1000)}` }),
-      ...(version.exposures && { [statedHeaders.exposures]: version.exposures }),
+      [sourceHeaders.retrieval]: token,
+      [sourceHeaders.history]: described[sourceHeaders.history] ?? '',
+      [sourceHeaders.version]: encodeURIComponent(originOf(version)),
+      [sourceHeaders.date]: new Date(version.date).toISOString(),
+      ...(top && { [sourceHeaders.after]: `${top.id}:${Math.floor(top.date / 1000)}` }),
+      ...(version.exposures && { [sourceHeaders.exposures]: version.exposures }),
     };
     const reply = await copy.copyVersion(
       addressOf(key, version, version === there[0]),
@@ -55,7 +55,7 @@ export async function copySelection(job: RetrievalJob, token: string): Promise<v
       try {
         return await copyKey(job, plan, write);
       } catch (error) {
-        if (!isOvertaken(error)) throw error;
+        if (!isSuperseded(error)) throw error;
         const next = planKey(await listPair(job, plan.key), job.overwrites);
         if (next.here[0]?.id === plan.here[0]?.id && next.here[0]?.date === plan.here[0]?.date) throw error;
         plan = next;
@@ -83,7 +83,7 @@ async function copyKey(job: RetrievalJob, plan: RetrievalPlan, write: Write): Pr
       top = await write(plan, version, top);
     } catch (error) {
       // Stop at a conflict or an outage. The next attempt continues here, which keeps the versions in order.
-      if (isOvertaken(error) || isTransient(error)) throw error;
+      if (isSuperseded(error) || isTransient(error)) throw error;
       reportError(job, error, key);
     }
   }

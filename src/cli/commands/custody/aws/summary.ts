@@ -12,7 +12,7 @@ import {
 } from '../../../../custody/aws/render/plan.ts';
 import {
   answerReason,
-  answerWords,
+  answerText,
   count,
   findingText,
   groupGaps,
@@ -45,7 +45,7 @@ export function awsSummary(report: AwsReport, columns: number, page?: string): r
   const recommended = baseline ? [] : recommendations(report);
   return [
     ...block(...notAwsNotes(report), scopeText(report), ...selectionNotes(report)),
-    ...block(QUESTION, `${answerWords(report)}. ${answerReason(report)}`),
+    ...block(QUESTION, `${answerText(report)}. ${answerReason(report)}`),
     ...(report.resources.length > 0 ? block(statedText(report)) : []),
     ...list('Findings', findingTexts(report)),
     ...(baseline

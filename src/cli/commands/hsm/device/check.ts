@@ -24,7 +24,7 @@ const MEASURE_MS = 500;
  * The timeout of the check, which is a single call to the broker and takes far longer than an HSM's calls.
  */
 const DEADLINE_MS = 120_000;
-const PATIENCE = { everyMs: DEADLINE_MS, silentTurns: 1, busyTurns: 1 };
+const LIVENESS_LIMITS = { everyMs: DEADLINE_MS, silentTurns: 1, busyTurns: 1 };
 const TOO_SLOW = `it takes more than ${CALL_MS / 1000} seconds to generate a key and find it again`;
 const BEFORE_DECLARING =
   'Before you declare the token with --hardware, ask its vendor whether the PIN can extract a key that way.';
@@ -64,7 +64,7 @@ export function registerDeviceCheck(device: Command): void {
     .option('--json', 'print JSON');
   setAnswerAction(command, async (options, given) => {
     const target = given.startsWith('pkcs11:') ? targetOfUri(given) : findDevice(options.devices, given);
-    const broker = new BrokerProcess(target.name, () => undefined, PATIENCE);
+    const broker = new BrokerProcess(target.name, () => undefined, LIVENESS_LIMITS);
     const link = new HsmLink(await broker.connect(target.settings), toBroker, {
       pauseWhenBlocked: false,
       deadlineMs: DEADLINE_MS,

@@ -90,14 +90,14 @@ function exportStatus(key: KeyInfo): string {
 }
 
 /** The text for each protection level. `--json` prints the names instead, because scripts rely on them. */
-const protectionWords: Readonly<Record<KeyInfo['protection'], string>> = {
+const protectionText: Readonly<Record<KeyInfo['protection'], string>> = {
   'never-leaves': 'stays in the HSMs',
   'trusted-wrap': 'needs a trusted key',
   'as-its-blob': 'may have copies',
 };
 
 const protectionOf = (key: KeyInfo): string =>
-  usageOf(key) === 'public' ? '-' : protectionWords[key.protection];
+  usageOf(key) === 'public' ? '-' : protectionText[key.protection];
 
 /** Prints a table with one row per key. */
 export const printKeys = (keys: readonly KeyInfo[]): void =>

@@ -10,7 +10,7 @@
 
 import type { LogEvent } from '../../../../base/aws/shapes/lockholm.ts';
 import { messageOf } from '../../../../base/errors.ts';
-import { crossesNetworkInClear } from '../../../../base/net/loopback.ts';
+import { crossesNetworkInPlaintext } from '../../../../base/net/loopback.ts';
 import type { Action, PendingRequest } from '../../../../keys/hsm/protocol/quorum.ts';
 import { loadProfile, type ProfileOptions } from '../../../client/api-profile.ts';
 import { Failure } from '../../../terminal/failure.ts';
@@ -48,7 +48,7 @@ function fingerprintIn(action: Action): string | undefined {
 
 async function readWrappingKeys(options: ProfileOptions): Promise<(fingerprint: string) => Recipient> {
   const { endpoint } = await loadProfile(options);
-  if (crossesNetworkInClear(endpoint))
+  if (crossesNetworkInPlaintext(endpoint))
     throw new Failure(`${endpoint.origin} uses plain HTTP, so an attacker on the network could forge it.`);
   // Other requests do not need the client of the API, which is slow to load.
   const { TenantLog } = await import('../../audit/tenant-log.ts');

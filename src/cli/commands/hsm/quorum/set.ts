@@ -11,7 +11,7 @@ import { addLoginOptions, credentials, type HsmSession, withSession } from '../.
 import { changePasswordCommand } from '../../../hsm-client/quorum-state.ts';
 import { confirm } from '../../../terminal/confirm.ts';
 import { Failure } from '../../../terminal/failure.ts';
-import { keeperSteps } from './unlock-code-holder.ts';
+import { holderSteps } from './unlock-code-holder.ts';
 
 export function registerQuorum(hsm: Command): void {
   const command = hsm
@@ -109,5 +109,5 @@ function answerOf({ clusterId, quorum, mode }: Awaited<ReturnType<typeof readQuo
     'That protects keys, not the data under them. Attach the policy "Require keys in HSMs" too: docs/kms/hsm-quorum-authentication.md',
     ...(mode === 'unattended' ? [UNATTENDED] : []),
   ];
-  return { data, text: `${lines.join('\n')}\n\n${keeperSteps(clusterId)}` };
+  return { data, text: `${lines.join('\n')}\n\n${holderSteps(clusterId)}` };
 }

@@ -10,7 +10,7 @@ import { secretsTagCommand } from '../../../../base/aws/secrets-tag.ts';
 import { changePasswordCommand } from '../../../hsm-client/quorum-state.ts';
 
 /** The steps up to the replacement of the code. */
-export const keeperSteps = (clusterId: string): string =>
+export const holderSteps = (clusterId: string): string =>
   `The unlock code and a backup yield EVERY key, without approval. So the custody report counts the quorum only when a separate unlock-code holder alone has the code. Unless you have done this since the quorum last changed:
   1. Choose an unlock-code holder who has no password of the HSMs, no access key of the account, and no access to the machines
      or their backups.

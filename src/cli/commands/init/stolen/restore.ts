@@ -104,7 +104,7 @@ export async function restoreStolenServer(
 }
 
 /** Returns the name of the newest recovery point in a backup, or undefined if it has none. */
-const findNewestPoint = (backup: string): string | undefined =>
+const findNewestRecoveryPoint = (backup: string): string | undefined =>
   namesIn(join(backup, 'points')).toSorted().at(-1);
 
 /**
@@ -119,7 +119,7 @@ async function findEarlierRun(
   if (progress === undefined || namesIn(settings.data).length === 0) return undefined;
   // The backup may have been deleted, and the printed command has no --at.
   const isSamePoint =
-    (findNewestPoint(copy) ?? progress.newestPoint) === progress.newestPoint &&
+    (findNewestRecoveryPoint(copy) ?? progress.newestPoint) === progress.newestPoint &&
     (at ?? progress.at) === progress.at;
   if (progress.from === copy && isSamePoint) return progress;
   throw refusal(
@@ -178,7 +178,7 @@ async function restoreWithMatchingSeal(
   ofThisRun: Pick<Progress, 'command' | 'recovery'>,
 ): Promise<Progress> {
   const { copy, at } = options;
-  const backup = { from: copy, newestPoint: findNewestPoint(copy), at };
+  const backup = { from: copy, newestPoint: findNewestRecoveryPoint(copy), at };
   let progress: Progress = { id: randomUUID(), ...ofThisRun, ...backup, secrets: findStolenSecrets(plan) };
   const hasKeyHost = plan.settings.keyHost !== null;
   if (hasKeyHost) await saveProgress(plan.layout, progress);

@@ -7,7 +7,7 @@ import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { unpadded } from '../../../../base/text/printable.ts';
-import { type SlotState, slotInWords } from '../../../../keys/seal/state.ts';
+import { type SlotState, slotDescription } from '../../../../keys/seal/state.ts';
 import { hideProxyCredentials } from '../../../setup/proxy.ts';
 import { namesIn } from '../../../setup/service.ts';
 import { type RestoreDraft, refusal } from '../restore-plan.ts';
@@ -71,6 +71,6 @@ function describeValue(key: string, value: unknown): string {
  */
 const describeSlot = (slot: SlotState): string =>
   [
-    slotInWords(slot),
+    slotDescription(slot),
     ...(slot.Custodians ?? []).map(({ Name, Recipient }) => `${Name} is ${Recipient}`),
   ].join('; ');

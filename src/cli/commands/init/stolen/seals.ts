@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { SealError } from '../../../../keys/seal/file/error.ts';
-import { tryToOpen } from '../../../../keys/seal/offline-unseal.ts';
+import { tryUnseal } from '../../../../keys/seal/offline-unseal.ts';
 import { requireOpensPoint } from '../../../../keys/seal/restore-check.ts';
 import { ServerSeal } from '../../../../keys/seal/server-seal.ts';
 import type { SealState } from '../../../../keys/seal/state.ts';
@@ -84,7 +84,7 @@ export function selectSeal(
       const closed: string[] = [];
       for (const { name } of seals.filter(({ state }) => state.Generation === point.generation)) {
         const settings = settingsFor(name);
-        const seal = await tryToOpen(settings, findShares);
+        const seal = await tryUnseal(settings, findShares);
         if (!seal.isOpen) closed.push(name);
         else if (await requireOpensPoint(settings, seal, point).then(() => true, ignoreRefusal))
           return select(name);

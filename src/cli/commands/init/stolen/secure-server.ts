@@ -8,7 +8,7 @@ import { messageOf } from '../../../../base/errors.ts';
 import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import { type SealState, waitingFor } from '../../../../keys/seal/state.ts';
 import type { OperatorOutput } from '../../../../server/platform/service/operator/api.ts';
-import { askServer, callOperator } from '../../../client/operator-client.ts';
+import { callOperator, callOperatorIfRunning } from '../../../client/operator-client.ts';
 import { runAsOperator } from '../../../setup/child-commands.ts';
 import { SEAL_COPY } from '../../../setup/recovery-folder.ts';
 import { prepareRecoveryFolder, runStep } from '../../../setup/steps.ts';
@@ -65,7 +65,7 @@ export async function secureServer(
 ): Promise<Pause | Completion> {
   const { settings, recovery, backup } = plan;
   const { data } = settings;
-  const seal = await askServer(data, 'DescribeSeal', {});
+  const seal = await callOperatorIfRunning(data, 'DescribeSeal', {});
   if (seal?.Sealed) return pause(waitingFor(seal));
   const { Theft, Backup, SealState } = await waitUntilServing(data);
   if (Theft === undefined)
@@ -116,7 +116,7 @@ export async function secureServer(
   await runStep('drill', backup, async () => {
     // A repeated promotion returns once the repository has a point with everything up to now.
     await promote();
-    const words = drillWords(plan, shareFiles);
+    const words = drillText(plan, shareFiles);
     await runAsOperator(plan, ...words).catch((error: unknown) =>
       problems.push(
         `The new backup is not proved: ${messageOf(error)}\n` +
@@ -132,10 +132,7 @@ export async function secureServer(
  * Returns the arguments of the restore drill. It uses the recovery folder's copy of the seal, so that it
  * tests that copy too.
  */
-const drillWords = (
-  { settings, recovery }: RestorePlan,
-  shareFiles: readonly string[],
-): readonly string[] => [
+const drillText = ({ settings, recovery }: RestorePlan, shareFiles: readonly string[]): readonly string[] => [
   'backup',
   'drill',
   ...(settings.keyHost === null ? ['--seal', join(recovery, SEAL_COPY)] : []),

@@ -75,13 +75,13 @@ export async function addAtStart(
   try {
     return await addMachine(api, host, options, replacement);
   } catch (error) {
-    const isGivenUp = error instanceof ApiFailure && error.code === 'MachineGivenUpException';
-    if (host.hasHadHsms && !isGivenUp && replacement === undefined) {
+    const isMarkedLost = error instanceof ApiFailure && error.code === 'MachineGivenUpException';
+    if (host.hasHadHsms && !isMarkedLost && replacement === undefined) {
       if (isOutage(error)) void addLater(api, host, options);
       return unconfirmed(error);
     }
     await host.stop();
-    throw isGivenUp ? new Failure(error.message, EXIT_USAGE, error) : error;
+    throw isMarkedLost ? new Failure(error.message, EXIT_USAGE, error) : error;
   }
 }
 

@@ -17,7 +17,7 @@ import { createPrivateFolder } from '../../../installation/user-state.ts';
 import { confirm } from '../../../terminal/confirm.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { readSecretsFile } from '../../../terminal/secrets-file.ts';
-import { clientFor, giveUpConfirmed, machineText } from '../../hsm/mark-lost.ts';
+import { clientFor, machineText, markLostConfirmed } from '../../hsm/mark-lost.ts';
 import { isBackupId } from '../../key-store/newest-backup.ts';
 import {
   isActivated,
@@ -60,7 +60,7 @@ export async function planMachineRestore(
       .map(({ backup, secrets }) => backup?.recoveryKeyFile ?? secrets.recoveryKeys[0]?.file)
       .find(Boolean),
     async giveUp(): Promise<void> {
-      for (const machine of lost) await giveUpConfirmed(api, machine, options);
+      for (const machine of lost) await markLostConfirmed(api, machine, options);
     },
     /** `address` is the one at which the server reaches this machine. Returns what to print. */
     async restore(address: string): Promise<string> {

@@ -6,7 +6,7 @@ import type { CopyMark } from '../../../../base/aws/shapes/lockholm.ts';
 import type { CopyJob } from '../contract.ts';
 import { compareKey, type OnPair, pairsOf } from './compare.ts';
 import { type OpenJob, withConnections } from './connection.ts';
-import { Review } from './detail-comparison.ts';
+import { DetailComparison } from './detail-comparison.ts';
 import { VersionDetails } from './details.ts';
 import { reportCause, reportError } from './errors.ts';
 import { forEachKey } from './for-each-key.ts';
@@ -41,7 +41,7 @@ export function checkAfterCutover(given: CopyJob, onPair: OnPair | undefined): P
 
 async function openComparison(job: OpenJob): Promise<(plan: KeyPlan) => Promise<void>> {
   const details = await VersionDetails.open(job.origin);
-  const review = await Review.open(job);
+  const review = await DetailComparison.open(job);
   return async (plan) => {
     await compareKey(job, plan);
     await review.updateCopies(plan, details);

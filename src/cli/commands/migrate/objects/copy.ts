@@ -4,11 +4,11 @@
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { FairQueue } from '../../../../base/scheduling/fair-queue.ts';
-import { outlastPause } from '../../../terminal/backup-pause.ts';
+import { retryWhilePaused } from '../../../terminal/backup-pause.ts';
 import type { CopyJob, Totals } from '../contract.ts';
 import { type Headers, type OpenJob, withConnections } from './connection.ts';
 import { Deletions, rewindMark } from './deletions.ts';
-import { Review } from './detail-comparison.ts';
+import { DetailComparison } from './detail-comparison.ts';
 import { addressOf, type VersionAddress, VersionDetails } from './details.ts';
 import { Download } from './download.ts';
 import { Obstacle, RequestError, reportCause, reportError } from './errors.ts';
@@ -19,7 +19,7 @@ import {
   lockHeadersOf,
   lossesOf,
   objectHeadersOf,
-  statedHeadersOf,
+  sourceHeadersOf,
 } from './headers.ts';
 import { type ListedVersion, NULL_VERSION, nameOf } from './page.ts';
 import { type KeyPlan, replanKey } from './plan.ts';
@@ -60,7 +60,7 @@ export const copyBucket = (
 interface Setting {
   readonly sizes: UploadSizes;
   readonly details: VersionDetails;
-  readonly review: Review;
+  readonly review: DetailComparison;
   readonly scanning: Scanning | undefined;
   /** Whether the destination's bucket has versioning enabled. */
   readonly keepsVersions: boolean;
@@ -83,7 +83,7 @@ export class BucketCopy {
     return new BucketCopy(job, {
       sizes,
       details: await VersionDetails.open(job.origin),
-      review: await Review.open(job),
+      review: await DetailComparison.open(job),
       scanning: job.scanner && (await Scanning.open(job, job.scanner)),
       keepsVersions: versioning.includes('<Status>Enabled<'),
     });
@@ -109,7 +109,7 @@ export class BucketCopy {
       try {
         return await this.#copyPending(plan);
       } catch (error) {
-        if (!isOvertaken(error)) throw error;
+        if (!isSuperseded(error)) throw error;
         const next = await replanKey(job, plan.key);
         if (next.after === plan.after) throw error;
         plan = next;
@@ -122,7 +122,7 @@ export class BucketCopy {
     if (pending.length > 0 && isChangedHere) throw new Obstacle('changed-here');
     let { after } = plan;
     for (const version of pending) {
-      const stated = statedHeadersOf(this.#job, version, after);
+      const stated = sourceHeadersOf(this.#job, version, after);
       const address = addressOf(key, version, version === there[0]);
       const reply = await this.copyVersion(address, version, stated);
       after = nameOf(version);
@@ -150,7 +150,7 @@ export class BucketCopy {
     const marker = { method: 'DELETE', key: address.key, headers: stated } as const;
     if (size === undefined) return job.destination.retry(async () => (await write(job, marker)).headers);
     const attempt = () => this.#copyContent(address, nameOf(version), size, stated, more);
-    const copy = () => outlastPause(() => job.destination.retry(attempt), job);
+    const copy = () => retryWhilePaused(() => job.destination.retry(attempt), job);
     return size <= SMALL_BYTES ? copy() : this.#large.run('', copy);
   }
 
@@ -205,5 +205,5 @@ export class BucketCopy {
  * Whether a write was refused because the server's record of the key's newest copy (the copy mark) has moved.
  * Either another run has copied a version, or the response to an earlier write was lost.
  */
-export const isOvertaken = (error: unknown): boolean =>
+export const isSuperseded = (error: unknown): boolean =>
   error instanceof RequestError && error.side === 'destination' && error.code === 'SourceVersionExists';

@@ -6,7 +6,7 @@
  * source, that it is not locked, and that the bucket is still a mirror (not cut over).
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import { statedHeaders } from '../../../../base/aws/migration.ts';
+import { sourceHeaders } from '../../../../base/aws/migration.ts';
 import type { OpenJob, ReadRequest } from './connection.ts';
 import { head, lockOf } from './details.ts';
 import { isDeleted, Obstacle, RequestError } from './errors.ts';
@@ -60,9 +60,9 @@ export const rewindMark = (job: OpenJob, key: string): Promise<unknown> =>
 
 function deleteCopy(job: OpenJob, key: string, copy: Pick<ListedVersion, 'id' | 'sourceName' | 'date'>) {
   const headers = {
-    [statedHeaders.source]: job.source,
-    [statedHeaders.version]: encodeURIComponent(copy.sourceName ?? ''),
-    [statedHeaders.date]: new Date(copy.date).toISOString(),
+    [sourceHeaders.source]: job.source,
+    [sourceHeaders.version]: encodeURIComponent(copy.sourceName ?? ''),
+    [sourceHeaders.date]: new Date(copy.date).toISOString(),
   };
   const request = { method: 'DELETE', key, query: { versionId: copy.id }, headers } as const;
   return job.destination.retry(() => write(job, request));

@@ -36,7 +36,7 @@ const MAX_CHUNKED_BYTES = 4 * 1024 ** 2;
 type Reader = Pick<BucketConnection, 'read' | 'retry' | 'send'>;
 
 /** Compares and updates the tags, locks and ACLs of the copies in one bucket. */
-export class Review {
+export class DetailComparison {
   readonly #job: OpenJob;
   /** Whether ACLs apply in the source's bucket. It is undefined until an object's ACL has shown that. */
   #hasAcls: boolean | undefined;
@@ -46,15 +46,15 @@ export class Review {
     this.#hasAcls = hasAcls;
   }
 
-  static async open(job: OpenJob): Promise<Review> {
-    if (job.isSourceLockholm) return new Review(job, false);
+  static async open(job: OpenJob): Promise<DetailComparison> {
+    if (job.isSourceLockholm) return new DetailComparison(job, false);
     const controls = await readDocument(job.origin, {}, 'ownershipControls', 'OwnershipControls').catch(
       (error: unknown) => {
         if (!isRefusal(error)) throw error;
       },
     );
     const ownership = controls?.one('Rule')?.one('ObjectOwnership')?.token;
-    return new Review(job, ownership === 'BucketOwnerEnforced' ? false : undefined);
+    return new DetailComparison(job, ownership === 'BucketOwnerEnforced' ? false : undefined);
   }
 
   /** Compares the details that the job names, for the versions of a key that earlier runs have copied. */
@@ -124,13 +124,13 @@ export class Review {
    */
   async checkAcl(address: VersionAddress): Promise<void> {
     if (this.#hasAcls === false) return;
-    const cause = await this.#judgeAcl(address).catch((error: unknown) =>
+    const cause = await this.#evaluateAcl(address).catch((error: unknown) =>
       isRefusal(error) ? 'acl-unread' : ignoreDeleted(error),
     );
     if (cause !== undefined) reportCause(this.#job, cause, address.key);
   }
 
-  async #judgeAcl(address: VersionAddress): Promise<Cause | undefined> {
+  async #evaluateAcl(address: VersionAddress): Promise<Cause | undefined> {
     const acl = await readDocument(this.#job.origin, address, 'acl', 'AccessControlPolicy');
     const owner = acl?.one('Owner')?.one('ID')?.token;
     // MinIO has no ACLs, and answers with a placeholder that names no owner.

@@ -93,8 +93,10 @@ export class VersionDetails {
 
   /** Returns the lock of a version with these headers. Rejects if the caller may not read it. */
   async readLock(address: VersionAddress, headers: IncomingHttpHeaders): Promise<VersionLock> {
-    if (this.hasLocks && headers[LOCK_MODE] === undefined) await this.#requireRight(address, 'retention');
-    if (this.hasLocks && headers[LEGAL_HOLD] === undefined) await this.#requireRight(address, 'legal-hold');
+    if (this.hasLocks && headers[LOCK_MODE] === undefined)
+      await this.#requirePermission(address, 'retention');
+    if (this.hasLocks && headers[LEGAL_HOLD] === undefined)
+      await this.#requirePermission(address, 'legal-hold');
     return lockOf(headers);
   }
 
@@ -105,7 +107,7 @@ export class VersionDetails {
     const { key, query } = address;
     if (!(Number(headers['x-amz-tagging-count']) > 0)) {
       const kind = query.versionId === undefined ? 'current' : 'version';
-      if (!this.#mayReadTags[kind]) await this.#requireRight(address, 'tagging');
+      if (!this.#mayReadTags[kind]) await this.#requirePermission(address, 'tagging');
       this.#mayReadTags[kind] = true;
       return undefined;
     }
@@ -117,7 +119,7 @@ export class VersionDetails {
     }
   }
 
-  async #requireRight({ key, query }: VersionAddress, subresource: string): Promise<void> {
+  async #requirePermission({ key, query }: VersionAddress, subresource: string): Promise<void> {
     const source = this.#source;
     try {
       const request = { method: 'GET', key, query: { ...query, [subresource]: '' } } as const;

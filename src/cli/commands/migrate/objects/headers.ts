@@ -3,7 +3,7 @@
  * headers named in this file are passed on, so a hostile source cannot add others, such as an ACL.
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import { statedHeaders } from '../../../../base/aws/migration.ts';
+import { sourceHeaders } from '../../../../base/aws/migration.ts';
 import { algorithms } from '../../../../server/platform/api/rest-xml/checksums.ts';
 import { decodeWords, encodeWords } from '../../../../server/platform/api/rest-xml/encoded-words.ts';
 import type { CopyJob } from '../contract.ts';
@@ -41,16 +41,16 @@ const STORAGE_CLASSES = [
  * Returns the headers that identify the source version of a write. `after` names the copy that must still be
  * the key's newest for the server to accept the write.
  */
-export const statedHeadersOf = (
+export const sourceHeadersOf = (
   job: CopyJob,
   version: ListedVersion,
   after: string | undefined,
 ): Headers => ({
-  [statedHeaders.source]: job.source,
-  [statedHeaders.version]: encodeURIComponent(nameOf(version)),
-  [statedHeaders.date]: new Date(version.date).toISOString(),
-  ...(after !== undefined && { [statedHeaders.after]: encodeURIComponent(after) }),
-  ...(job.isSourceLockholm && version.exposures && { [statedHeaders.exposures]: version.exposures }),
+  [sourceHeaders.source]: job.source,
+  [sourceHeaders.version]: encodeURIComponent(nameOf(version)),
+  [sourceHeaders.date]: new Date(version.date).toISOString(),
+  ...(after !== undefined && { [sourceHeaders.after]: encodeURIComponent(after) }),
+  ...(job.isSourceLockholm && version.exposures && { [sourceHeaders.exposures]: version.exposures }),
 });
 
 /** Returns the headers for a version's metadata, storage class and encryption. Throws Obstacle. */

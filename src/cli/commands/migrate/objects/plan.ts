@@ -100,9 +100,9 @@ function planKey(
   const copies = isOurs ? here.filter(({ position }) => position !== undefined) : [];
   const copied = new Set(copies.map(({ sourceName }) => sourceName));
   const isCopied = (version: ListedVersion) => copied.has(nameOf(version));
-  const wanted = there.filter((each) => isCopied(each) || !(skipsArchived && isSkippable(each, pair)));
-  const newestCopied = wanted.findIndex(isCopied);
-  const newer = newestCopied < 0 ? wanted : wanted.slice(0, newestCopied);
+  const desired = there.filter((each) => isCopied(each) || !(skipsArchived && isSkippable(each, pair)));
+  const newestCopied = desired.findIndex(isCopied);
+  const newer = newestCopied < 0 ? desired : desired.slice(0, newestCopied);
   // Without versioning, the new copy replaces the old one in a single write.
   const isOverwrite = [there, here].every((side) => side.length === 1 && side[0]?.id === NULL_VERSION);
   const listed = new Set<string | undefined>(there.map(nameOf));
@@ -115,7 +115,7 @@ function planKey(
     after: copies.find(remains)?.sourceName,
     needsRewind: isOurs && !mark.IsIntact,
     isChangedHere: copies.length < here.length,
-    isOutOfOrder: !wanted.slice(newer.length).every(isCopied),
-    hasSkipped: wanted.length < there.length,
+    isOutOfOrder: !desired.slice(newer.length).every(isCopied),
+    hasSkipped: desired.length < there.length,
   };
 }

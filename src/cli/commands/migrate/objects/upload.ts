@@ -7,7 +7,7 @@ import { BULK_HEADER } from '../../../../base/aws/bulk-work.ts';
 import { type Algorithm, newDigest } from '../../../../server/platform/api/rest-xml/checksums.ts';
 import { parseXml, writeXml, type XmlElement } from '../../../../server/platform/api/rest-xml/xml.ts';
 import { parseXmlError } from '../../../../server/platform/bucket/s3-wire.ts';
-import { outlastPause } from '../../../terminal/backup-pause.ts';
+import { retryWhilePaused } from '../../../terminal/backup-pause.ts';
 import type { Headers, OpenJob, WriteRequest } from './connection.ts';
 import type { VersionAddress } from './details.ts';
 import { Download } from './download.ts';
@@ -135,7 +135,7 @@ async function uploadParts(
   for (let first = 0; first < count; first += PARALLEL_PARTS) {
     const indexes = Array.from({ length: Math.min(PARALLEL_PARTS, count - first) }, (_, i) => first + i);
     const results = await Promise.allSettled(
-      indexes.map((index) => outlastPause(() => job.origin.retry(() => uploadPart(index)), job)),
+      indexes.map((index) => retryWhilePaused(() => job.origin.retry(() => uploadPart(index)), job)),
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }

@@ -5,7 +5,7 @@
 import { type Decision, newDecision } from '../decisions.ts';
 import type { PolicyJson } from '../items.ts';
 import { isAwsManaged, readAwsPolicy } from '../read/iam.ts';
-import { forEachInLanes, type Inventory } from '../read/inventory.ts';
+import { forEachConcurrently, type Inventory } from '../read/inventory.ts';
 import type { Destination, Source } from '../sides.ts';
 import { allowsNoMore, hasDeniesOf } from './compare.ts';
 import { isOwnAction } from './conditions.ts';
@@ -37,7 +37,7 @@ export async function addAwsPolicies(
   const copies = new Map<string, string>();
   const builtIn = new Map<string, PolicyJson>();
   const stops: Decision[] = [];
-  await forEachInLanes(new Set(holders.flatMap(referencesOf).filter(isAwsManaged)), (arn) =>
+  await forEachConcurrently(new Set(holders.flatMap(referencesOf).filter(isAwsManaged)), (arn) =>
     source.attempt(arn, async () => {
       const arnHere = arn.replace(/^arn:[a-z-]+:/, 'arn:aws:');
       const ours = await readAwsPolicy(to.iam(), arnHere);

@@ -19,14 +19,14 @@ export interface BothSides {
 }
 
 /** Returns whether the resource or identity of this ARN lacks a Deny or a boundary that the source has. */
-export function lacksRestriction(arn: string, { wanted, here, builtIn }: BothSides): boolean {
+export function lacksRestriction(arn: string, { wanted: desired, here, builtIn }: BothSides): boolean {
   const statementsIn = (items: Items, name: string) => statementsFor(name, items, builtIn);
   const ours = { Statement: statementsIn(here, arn) };
-  const theirs = { Statement: statementsIn(wanted, arn) };
-  const boundary = holderOf(wanted.get(arn))?.boundary;
+  const theirs = { Statement: statementsIn(desired, arn) };
+  const boundary = holderOf(desired.get(arn))?.boundary;
   if (boundary !== undefined && boundary !== holderOf(here.get(arn))?.boundary) return true;
   // A boundary also restricts by what it does not allow.
-  const isBoundary = [...ofKind(wanted.values(), 'user'), ...ofKind(wanted.values(), 'role')].some(
+  const isBoundary = [...ofKind(desired.values(), 'user'), ...ofKind(desired.values(), 'role')].some(
     ({ value }) => value?.boundary === arn,
   );
   return isBoundary ? !allowsNoMore(ours, theirs) : !hasDeniesOf(ours, theirs);

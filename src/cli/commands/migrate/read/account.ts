@@ -8,7 +8,7 @@ import type { Candidate } from '../selection.ts';
 import type { Clients, Identity } from '../sides.ts';
 import { BUCKETS, readBuckets } from './buckets.ts';
 import { IDENTITIES, PROVIDERS, readIdentities, readProviders } from './iam.ts';
-import { forEachInLanes, Inventory } from './inventory.ts';
+import { forEachConcurrently, Inventory } from './inventory.ts';
 import { aliasesIn, keysIn, readKeys } from './keys.ts';
 
 export interface ReadScope {
@@ -41,7 +41,7 @@ export async function readAccount(side: Clients, scope: ReadScope): Promise<Acco
   await inventory.list(IDENTITIES, () => readIdentities(side.iam(), inventory));
   await inventory.list(PROVIDERS, () => readProviders(side.iam(), inventory));
   const keyRegions = scope.keyRegions ?? (await findRegions(side, inventory));
-  await forEachInLanes(keyRegions, (region) =>
+  await forEachConcurrently(keyRegions, (region) =>
     inventory.list(keysIn(region), () => readKeys(side.kms(region), region, isSelected, inventory)),
   );
   for (const item of inventory.items.values())

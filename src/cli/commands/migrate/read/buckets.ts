@@ -8,7 +8,7 @@ import { describeError, ignoring, statusOf, throwIfFatal } from '../errors.ts';
 import { ABSENT, digestOf, type Item, toTags } from '../items.ts';
 import type { Candidate } from '../selection.ts';
 import type { Clients } from '../sides.ts';
-import { allPages, forEachInLanes, type Inventory, toPolicy } from './inventory.ts';
+import { allPages, forEachConcurrently, type Inventory, toPolicy } from './inventory.ts';
 
 export const BUCKETS = 'buckets';
 
@@ -31,7 +31,7 @@ export async function readBuckets(side: Clients, scope: BucketScope, found: Inve
     (ContinuationToken) => side.s3().listBuckets({ ContinuationToken, MaxBuckets: 1000 }),
     (page) => page.ContinuationToken,
   );
-  await forEachInLanes(
+  await forEachConcurrently(
     pages.flatMap((page) => page.Buckets ?? []),
     async ({ Name: Bucket = '', BucketRegion, CreationDate }) => {
       const arn = `arn:${scope.partition}:s3:::${Bucket}`;

@@ -2,7 +2,7 @@
 import type { AttachedPolicy, IAM, PolicyDetail, RoleDetail, Tag } from '@aws-sdk/client-iam';
 import { ignoring } from '../errors.ts';
 import { lastPartOf, type ManagedPolicy, type PolicyHolder, toTags } from '../items.ts';
-import { allPages, forEachInLanes, type Inventory, toPolicy } from './inventory.ts';
+import { allPages, forEachConcurrently, type Inventory, toPolicy } from './inventory.ts';
 
 export const IDENTITIES = 'users, groups, roles and policies';
 export const PROVIDERS = 'OpenID Connect providers';
@@ -50,7 +50,7 @@ export async function readIdentities(iam: IAM, found: Inventory): Promise<void> 
     found.add({ kind: 'user', arn, name: arn, listing, value });
     if (user.UserId) found.uniqueIds.set(user.UserId, arn);
   }
-  await forEachInLanes(
+  await forEachConcurrently(
     pages.flatMap((page) => page.RoleDetailList ?? []),
     ({ Arn: arn = '', ...role }) =>
       found.attempt(arn, async () => {
@@ -71,7 +71,7 @@ export async function readIdentities(iam: IAM, found: Inventory): Promise<void> 
         found.add({ kind: 'trust', arn, name: `${arn}#trust`, value: trust });
       }),
   );
-  await forEachInLanes(
+  await forEachConcurrently(
     pages.flatMap((page) => page.Policies ?? []).filter(({ Arn = '' }) => !isAwsManaged(Arn)),
     ({ Arn: arn = '', Path: path = '/', PolicyVersionList = [] }) =>
       found.attempt(arn, async () => {
@@ -91,7 +91,7 @@ export async function readIdentities(iam: IAM, found: Inventory): Promise<void> 
 
 export async function readProviders(iam: IAM, found: Inventory): Promise<void> {
   const { OpenIDConnectProviderList = [] } = await iam.listOpenIDConnectProviders({});
-  await forEachInLanes(OpenIDConnectProviderList, ({ Arn: arn = '' }) =>
+  await forEachConcurrently(OpenIDConnectProviderList, ({ Arn: arn = '' }) =>
     found.attempt(arn, async () => {
       const provider = await iam.getOpenIDConnectProvider({ OpenIDConnectProviderArn: arn });
       const { Url = '', ClientIDList: clientIds = [], ThumbprintList: thumbprints = [] } = provider;

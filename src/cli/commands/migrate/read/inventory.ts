@@ -90,7 +90,7 @@ export async function allPages<Page>(
 /** The number of concurrent calls. It is low, because the account's applications share its rate limits. */
 const LANES = 4;
 
-export async function forEachInLanes<T>(
+export async function forEachConcurrently<T>(
   all: Iterable<T>,
   work: (each: T) => Promise<unknown>,
 ): Promise<void> {

@@ -2,7 +2,7 @@
 import type { GrantListEntry, KeyMetadata, KMS } from '@aws-sdk/client-kms';
 import { digestOf, type Grant, type Tags } from '../items.ts';
 import type { Candidate } from '../selection.ts';
-import { allPages, forEachInLanes, type Inventory, toPolicy } from './inventory.ts';
+import { allPages, forEachConcurrently, type Inventory, toPolicy } from './inventory.ts';
 
 export const keysIn = (region: string): string => `keys in ${region}`;
 export const aliasesIn = (region: string): string => `aliases in ${region}`;
@@ -38,7 +38,7 @@ export async function readKeys(
       else found.add({ kind: 'alias', arn, name: arn, region, listing: aliasesIn(region), value });
     }
   });
-  await forEachInLanes(new Set(arns.values()).difference(ofAws), async (arn) => {
+  await forEachConcurrently(new Set(arns.values()).difference(ofAws), async (arn) => {
     const tags = await found.attempt(`${arn}#tags`, () => readTags(kms, arn));
     if (!isSelected({ kind: 'key', arn, tags })) {
       found.unread.delete(`${arn}#tags`);

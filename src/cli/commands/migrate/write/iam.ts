@@ -29,7 +29,7 @@ interface PolicyCalls {
  */
 async function changePolicies(
   calls: PolicyCalls,
-  wanted: PolicyHolder,
+  desired: PolicyHolder,
   present: PolicyHolder,
   context: WriteContext,
 ) {
@@ -43,7 +43,7 @@ async function changePolicies(
             item.kind === 'policy' && item.value?.name === lastPartOf(arn) && denies(item.value.document),
         ),
     ) || arn === INTERIM_BOUNDARY;
-  const changed = Object.entries(wanted.inline).filter(
+  const changed = Object.entries(desired.inline).filter(
     ([name, policy]) => digestOf(policy) !== digestOf(present.inline[name]),
   );
   const changes = [
@@ -51,15 +51,15 @@ async function changePolicies(
       isLimit: denies(policy),
       run: () => calls.put(name, policyText(policy)),
     })),
-    ...without(wanted.attached, present.attached).map((arn) => ({
+    ...without(desired.attached, present.attached).map((arn) => ({
       isLimit: managedDenies(arn),
       run: () => calls.attach(arn),
     })),
-    ...without(Object.keys(present.inline), Object.keys(wanted.inline)).map((name) => ({
+    ...without(Object.keys(present.inline), Object.keys(desired.inline)).map((name) => ({
       isLimit: !denies(present.inline[name]),
       run: () => calls.delete(name),
     })),
-    ...without(present.attached, wanted.attached).map((arn) => ({
+    ...without(present.attached, desired.attached).map((arn) => ({
       isLimit: !managedDenies(arn),
       run: () => calls.detach(arn),
     })),
@@ -68,24 +68,24 @@ async function changePolicies(
 }
 
 async function changeTags(
-  wanted: Tags,
+  desired: Tags,
   present: Tags | undefined,
   tag: (list: ReturnType<typeof tagList>) => Promise<unknown>,
   untag: (keys: string[]) => Promise<unknown>,
 ): Promise<void> {
-  if (digestOf(wanted) === digestOf(present)) return;
-  const removed = without(Object.keys(present ?? {}), Object.keys(wanted));
+  if (digestOf(desired) === digestOf(present)) return;
+  const removed = without(Object.keys(present ?? {}), Object.keys(desired));
   if (removed.length > 0) await untag(removed);
-  if (Object.keys(wanted).length > 0) await tag(tagList(wanted));
+  if (Object.keys(desired).length > 0) await tag(tagList(desired));
 }
 
 async function writeUser(item: ItemOf<'user'>, present: PolicyHolder | undefined, context: WriteContext) {
   const iam = context.to.iam();
   const UserName = lastPartOf(item.arn);
-  const { value: wanted = NOTHING } = item;
+  const { value: desired = NOTHING } = item;
   const interim = { UserName, PermissionsBoundary: INTERIM_BOUNDARY };
   const isSelf = isMigrator(item.arn, context.to.identity);
-  if (present === undefined) await iam.createUser({ ...interim, Path: wanted.path });
+  if (present === undefined) await iam.createUser({ ...interim, Path: desired.path });
   else if (!isSelf) await iam.putUserPermissionsBoundary(interim);
   const calls: PolicyCalls = {
     put: (PolicyName, PolicyDocument) => iam.putUserPolicy({ UserName, PolicyName, PolicyDocument }),
@@ -93,20 +93,20 @@ async function writeUser(item: ItemOf<'user'>, present: PolicyHolder | undefined
     attach: (PolicyArn) => iam.attachUserPolicy({ UserName, PolicyArn }),
     detach: (PolicyArn) => iam.detachUserPolicy({ UserName, PolicyArn }),
   };
-  await changePolicies(calls, wanted, present ?? NOTHING, context);
-  for (const group of without(present?.groups, wanted.groups))
+  await changePolicies(calls, desired, present ?? NOTHING, context);
+  for (const group of without(present?.groups, desired.groups))
     await iam.removeUserFromGroup({ UserName, GroupName: lastPartOf(group) });
-  for (const group of without(wanted.groups, present?.groups))
+  for (const group of without(desired.groups, present?.groups))
     await iam.addUserToGroup({ UserName, GroupName: lastPartOf(group) });
   if (item.value === undefined) return deleteUser(iam, UserName);
   await changeTags(
-    wanted.tags,
+    desired.tags,
     present?.tags,
     (Tags) => iam.tagUser({ UserName, Tags }),
     (TagKeys) => iam.untagUser({ UserName, TagKeys }),
   );
-  if (wanted.boundary)
-    await iam.putUserPermissionsBoundary({ UserName, PermissionsBoundary: wanted.boundary });
+  if (desired.boundary)
+    await iam.putUserPermissionsBoundary({ UserName, PermissionsBoundary: desired.boundary });
   else if (!isSelf || present?.boundary) await iam.deleteUserPermissionsBoundary({ UserName });
 }
 
@@ -119,14 +119,14 @@ async function deleteUser(iam: IAM, UserName: string): Promise<void> {
 async function writeRole(item: ItemOf<'role'>, present: PolicyHolder | undefined, context: WriteContext) {
   const iam = context.to.iam();
   const RoleName = lastPartOf(item.arn);
-  const { value: wanted = NOTHING } = item;
+  const { value: desired = NOTHING } = item;
   const interim = { RoleName, PermissionsBoundary: INTERIM_BOUNDARY };
   const isSelf = isMigrator(item.arn, context.to.identity);
   // Trust policies can name each other's roles, and so are set once all roles exist.
   if (present === undefined)
     await iam.createRole({
       ...interim,
-      Path: wanted.path,
+      Path: desired.path,
       AssumeRolePolicyDocument: policyText(interimTrust()),
     });
   else if (!isSelf) await iam.putRolePermissionsBoundary(interim);
@@ -136,21 +136,21 @@ async function writeRole(item: ItemOf<'role'>, present: PolicyHolder | undefined
     attach: (PolicyArn) => iam.attachRolePolicy({ RoleName, PolicyArn }),
     detach: (PolicyArn) => iam.detachRolePolicy({ RoleName, PolicyArn }),
   };
-  await changePolicies(calls, wanted, present ?? NOTHING, context);
+  await changePolicies(calls, desired, present ?? NOTHING, context);
   if (item.value === undefined) return void (await iam.deleteRole({ RoleName }));
   await iam.updateRole({
     RoleName,
-    Description: wanted.description ?? '',
-    MaxSessionDuration: wanted.maxSessionSeconds,
+    Description: desired.description ?? '',
+    MaxSessionDuration: desired.maxSessionSeconds,
   });
   await changeTags(
-    wanted.tags,
+    desired.tags,
     present?.tags,
     (Tags) => iam.tagRole({ RoleName, Tags }),
     (TagKeys) => iam.untagRole({ RoleName, TagKeys }),
   );
-  if (wanted.boundary)
-    await iam.putRolePermissionsBoundary({ RoleName, PermissionsBoundary: wanted.boundary });
+  if (desired.boundary)
+    await iam.putRolePermissionsBoundary({ RoleName, PermissionsBoundary: desired.boundary });
   else if (!isSelf || present?.boundary) await iam.deleteRolePermissionsBoundary({ RoleName });
 }
 

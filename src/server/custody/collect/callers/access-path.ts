@@ -83,9 +83,9 @@ export interface AccessPath {
  * Permits to treat as removed. `collector.collect(question, cuts)` returns the facts and `paths` that would
  * remain.
  */
-export type Cuts = readonly Permit[];
+export type RemovedPermits = readonly Permit[];
 
-export const isCut = (cuts: Cuts, { kind, on, id, position, policy }: Permit): boolean =>
+export const isRemoved = (cuts: RemovedPermits, { kind, on, id, position, policy }: Permit): boolean =>
   cuts.some(
     (cut) =>
       cut.kind === kind &&
@@ -98,12 +98,12 @@ export const isCut = (cuts: Cuts, { kind, on, id, position, policy }: Permit): b
 /** Describes a step in one sentence. */
 export function stepSentence({ from, to, action, effect, permits, conditions }: AccessStep): string {
   const gain = { reads: 'read', becomes: 'act as', resource: 'give itself access to', account: 'take over' };
-  const by = permits.map(permitWords).join(' and ');
+  const by = permits.map(permitText).join(' and ');
   const parts = [`${from} can ${gain[effect]} ${to}${action && ` with ${action}`}`, by && `through ${by}`];
   return `${[...parts, ...conditions].filter((part) => part !== '').join(', ')}.`;
 }
 
-const permitWords = ({ kind, id, position, policy }: Permit): string =>
+const permitText = ({ kind, id, position, policy }: Permit): string =>
   kind === 'sharing'
     ? `its sharing with account ${id}`
     : position === undefined

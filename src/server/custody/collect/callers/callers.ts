@@ -22,11 +22,11 @@ import {
   accountAliases,
   bucketName,
   credentialName,
+  externalParty,
   HIDDEN_ACCOUNT,
   IDENTITY_PROVIDER,
   issuerOfParty,
   issuerParty,
-  outsiderParty,
   XKS_PROVIDER,
 } from '../../../../custody/names.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
@@ -34,7 +34,7 @@ import { disksUnder } from '../copies/disks.ts';
 import type { RelatedPlaces } from '../copies/related.ts';
 import type { Question } from '../question.ts';
 import type { KeyHistory } from '../secrets/key-history.ts';
-import type { Cuts } from './access-path.ts';
+import type { RemovedPermits } from './access-path.ts';
 import { bucketGate, type Gate, keyGate, relativeGates } from './gates.ts';
 import type { AccountsWithAccess } from './key-use.ts';
 import { pastReadNotes, type ReadResource } from './past-reads.ts';
@@ -46,7 +46,7 @@ interface CallersParts extends RecipientParts {
 }
 
 /** The collectors add all facts about parties of these kinds. If such a party has none, it has no access. */
-const tiedByKind: readonly string[] = [
+const kindsWithOwnFacts: readonly string[] = [
   'staff',
   'service-account',
   'root',
@@ -107,7 +107,7 @@ export class Callers {
   }
 
   /** Returns who can have a key used on the subject's data. */
-  async accessTo(key: KeyHistory, question: Question, cuts: Cuts): Promise<AccountsWithAccess> {
+  async accessTo(key: KeyHistory, question: Question, cuts: RemovedPermits): Promise<AccountsWithAccess> {
     const { reach, sources, people, accountNames, proxies } = this.#parts;
     const { caller } = question;
     const graph = reach.without(cuts);
@@ -183,7 +183,7 @@ export class Callers {
    * account's name has that account's credentials. A party that supplied an issuer's signing keys has the
    * issuer's credentials, and needs no approval to use them.
    */
-  keeperFacts(origins: readonly string[]): readonly Fact[] {
+  credentialHolderFacts(origins: readonly string[]): readonly Fact[] {
     return origins.flatMap((origin) => {
       const keeper = (party: string) => ({ fact: 'keeper', party, secret: credentialName(origin) }) as const;
       return [
@@ -248,7 +248,7 @@ export class Callers {
   holderFacts(origin: string, secret: string): readonly FactWithoutBasis[] {
     const party = this.partyOf(origin);
     const isDeclared = this.#declaredAs(origin).length > 0;
-    return [...(isDeclared ? [] : [outsiderParty(party)]), { fact: 'keeper', party, secret }];
+    return [...(isDeclared ? [] : [externalParty(party)]), { fact: 'keeper', party, secret }];
   }
 
   /** Returns facts that make an origin at best "not known". */
@@ -261,7 +261,7 @@ export class Callers {
     const placeholders = declared.length > 0 ? [] : [this.partyOf(origin)];
     const parties = [...declared, ...placeholders, ...this.#suppliersOf(origin)];
     return [
-      ...placeholders.map(outsiderParty),
+      ...placeholders.map(externalParty),
       ...parties.map((party) => ({ fact: 'unproven', party, ...doubt }) as const),
     ];
   }
@@ -325,7 +325,9 @@ export class Callers {
     );
     const candidates = this.#parts.people
       .each('party')
-      .filter(({ kind }) => (kind === IDENTITY_PROVIDER ? hasUndeclaredIssuer : !tiedByKind.includes(kind)));
+      .filter(({ kind }) =>
+        kind === IDENTITY_PROVIDER ? hasUndeclaredIssuer : !kindsWithOwnFacts.includes(kind),
+      );
     if (candidates.length === 0) return [];
     const tied = new Set([
       ...this.#declared.flatMap((origin) => this.#declaredAs(origin)),

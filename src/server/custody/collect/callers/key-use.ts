@@ -9,7 +9,7 @@
 
 import { enforced, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, type Facts, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
-import { COMMAND, credentialName, FRONT, hsmName } from '../../../../custody/names.ts';
+import { API_PROCESS, COMMAND, credentialName, hsmName } from '../../../../custody/names.ts';
 import type { ClusterRecord } from '../../../services/cloudhsm/index.ts';
 import { isPermanent, isToBeDeleted, isUsableMaterial } from '../../../services/kms/index.ts';
 import type { ClusterWithMaterial } from '../hsms/hsm.ts';
@@ -79,7 +79,7 @@ export function useFacts(
   const after = state === 'Enabled' ? '' : `, once a call has ended its state ${state}`;
   const accepts = (credential: string): FactWithoutBasis => ({
     fact: 'accepts',
-    process: FRONT,
+    process: API_PROCESS,
     credential,
     key: key.nameInFacts,
     for: 'use',

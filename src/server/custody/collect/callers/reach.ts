@@ -30,7 +30,7 @@ import {
   tokenBearers,
 } from '../../../platform/auth/caller-sets.ts';
 import { SubjectError } from '../found-subject.ts';
-import { type AccessStep, type Cuts, isCut } from './access-path.ts';
+import { type AccessStep, isRemoved, type RemovedPermits } from './access-path.ts';
 import { entityGate, type Gate, takeovers } from './gates.ts';
 import type { Issued } from './issued.ts';
 import type { Issuers } from './issuers.ts';
@@ -71,7 +71,7 @@ interface Closure {
 /** The graph of principals at one point in time, and the searches over it. */
 export class Reach {
   readonly #snapshot: Snapshot;
-  readonly #cuts: Cuts;
+  readonly #cuts: RemovedPermits;
   readonly #steps: Steps;
   /** The nodes that act without another's credentials: anonymous callers, issuers and accounts. */
   readonly #origins: PrincipalNode[] = [];
@@ -86,7 +86,7 @@ export class Reach {
   readonly #budget: SearchBudget;
   #storedSteps = 0;
 
-  private constructor(snapshot: Snapshot, cuts: Cuts, maxSteps: number) {
+  private constructor(snapshot: Snapshot, cuts: RemovedPermits, maxSteps: number) {
     this.#maxSteps = maxSteps;
     // A tenant's search has no budget, because `#reserve` refuses its question if it grows too large.
     this.#budget = new SearchBudget(snapshot.viewer === undefined ? maxSteps : Infinity);
@@ -142,7 +142,7 @@ export class Reach {
   }
 
   /** Returns the graph as it would be without these permissions. */
-  without(cuts: Cuts): Reach {
+  without(cuts: RemovedPermits): Reach {
     return cuts.length === 0 ? this : new Reach(this.#snapshot, cuts, this.#maxSteps);
   }
 
@@ -306,7 +306,7 @@ export class Reach {
       .get(to.id)
       ?.get(from.id)
       ?.map((each) => ({ ...each, on: to.name }))
-      .find((each) => !isCut(this.#cuts, each));
+      .find((each) => !isRemoved(this.#cuts, each));
     if (permit === undefined) return undefined;
     const conditions = [`if it kept the ${permit.kind}`];
     return {

@@ -11,7 +11,7 @@ import { lowerCase } from '../../../../policy/pattern.ts';
 import { type PrincipalMatch, principalName } from '../../../../policy/principal.ts';
 import { compileStored, type Permissions } from '../../../platform/auth/permissions.ts';
 import type { GrantRecord } from '../../../services/kms/index.ts';
-import { type AccessStep, type Attempt, type Cuts, isCut, type Permit } from './access-path.ts';
+import { type AccessStep, type Attempt, isRemoved, type Permit, type RemovedPermits } from './access-path.ts';
 import { ASSUME_WITH_TOKEN, FEDERATE, type Gate } from './gates.ts';
 
 export interface PrincipalNode {
@@ -47,12 +47,12 @@ const policyKinds = { key: 'key policy', role: 'trust policy' } as const;
 
 /** Finds single steps, as if the permissions in `cuts` were removed. */
 export class Steps {
-  readonly #cuts: Cuts;
+  readonly #cuts: RemovedPermits;
   readonly #byText = new Map<string, GatePolicy>();
   readonly #mayFederate = new WeakMap<PrincipalNode, boolean>();
   readonly #byGate = new WeakMap<Gate, GatePolicy>();
 
-  constructor(cuts: Cuts) {
+  constructor(cuts: RemovedPermits) {
     this.#cuts = cuts;
   }
 
@@ -159,7 +159,7 @@ export class Steps {
     const { action, effect } = attempt;
     const { compiled } = this.policyOf(gate);
     const counts = (each: CompiledStatement) =>
-      !isCut(this.#cuts, resourcePermit(gate, each)) &&
+      !isRemoved(this.#cuts, resourcePermit(gate, each)) &&
       !(node.kind === 'stranger' && each.source.conditions.some(limitsClaim));
     const {
       allowed,
@@ -170,7 +170,7 @@ export class Steps {
       { resourceAccount: gate.account, policyIsRequired: gate.kind in policyKinds },
       {
         identity: node.own?.identity?.map((policy) =>
-          only(policy, (each) => !isCut(this.#cuts, identityPermit(node, each))),
+          only(policy, (each) => !isRemoved(this.#cuts, identityPermit(node, each))),
         ),
         boundary: node.own?.boundary,
         resource: compiled && attempt.resource !== '*' ? only(compiled, counts) : undefined,
@@ -212,7 +212,7 @@ export class Steps {
       for (const grant of gate.grants?.get(id) ?? []) {
         const match = grantMatch(node, grant);
         if (match === undefined || !grant.operations.some((name) => `kms:${name}` === action)) continue;
-        if (isCut(this.#cuts, grantPermit(gate, grant))) continue;
+        if (isRemoved(this.#cuts, grantPermit(gate, grant))) continue;
         if (!best.has(match) || grant.constraints === undefined) best.set(match, grant);
       }
     return best.values();

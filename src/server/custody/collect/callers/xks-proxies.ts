@@ -13,7 +13,7 @@ import { arnOf, fixedKeyValues, type KeyRecord } from '../../../services/kms/ind
 import { listProxies, type ProxyRecord, proxyArn } from '../../../services/xks/index.ts';
 import type { Question } from '../question.ts';
 import type { Credentials, Sources } from '../sources.ts';
-import type { AccessStep, Cuts } from './access-path.ts';
+import type { AccessStep, RemovedPermits } from './access-path.ts';
 import type { Gate } from './gates.ts';
 import { Steps } from './steps.ts';
 
@@ -48,7 +48,7 @@ export class XksProxies {
    * Returns a step for each proxy that can decrypt with the key now, with certain steps first. A disabled key
    * has none, because a provider cannot enable it.
    */
-  steps(key: KeyRecord, cuts: Cuts): readonly AccessStep[] {
+  steps(key: KeyRecord, cuts: RemovedPermits): readonly AccessStep[] {
     if (key.state !== 'Enabled') return [];
     const resource = arnOf(key);
     const attempts = [{ action: 'kms:Decrypt', effect: 'reads', resource }] as const;

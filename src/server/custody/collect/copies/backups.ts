@@ -7,12 +7,12 @@
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, FactWithoutBasis } from '../../../../custody/facts.ts';
 import {
+  API_PROCESS,
   backupName,
   COMMAND,
   DATABASE,
   domainKeyName,
-  FRONT,
-  PULLED_COPY,
+  OFF_SITE_BACKUP,
   UNENCRYPTED,
 } from '../../../../custody/names.ts';
 import type { People } from '../parties/people.ts';
@@ -36,7 +36,7 @@ export function groupBackups(
   people: People,
 ): readonly BackupGroup[] {
   const declared = new Set([
-    backupName(PULLED_COPY),
+    backupName(OFF_SITE_BACKUP),
     ...people.each('place').map(({ place }) => place),
     ...people.each('reader').map(({ place }) => place),
   ]);
@@ -154,7 +154,7 @@ export function restoringFacts(
     ...restorable.map(
       (key): FactWithoutBasis => ({
         fact: 'accepts',
-        process: FRONT,
+        process: API_PROCESS,
         credential: COMMAND,
         key: key.nameInFacts,
         for: 'use',

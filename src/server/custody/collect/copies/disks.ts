@@ -11,9 +11,9 @@ import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import { heldKeyFact, holdsDataKey, VOLUME_KEY_LIFETIME } from '../../../../custody/data-keys.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../../custody/facts.ts';
 import {
+  API_PROCESS,
   DATA_FOLDER,
   DATABASE,
-  FRONT,
   SEAL,
   UNENCRYPTED,
   VOLUME_HOST,
@@ -244,11 +244,11 @@ export function diskFacts(
       enforced('the volume host, which serves an attached volume whatever the state of its KMS key', host),
       { fact: 'proc', process: VOLUME_HOST, role: VOLUME_HOST, host, user, state: 'run' },
       ...served.flatMap(({ nameInFacts: key }) =>
-        [VOLUME_HOST, FRONT].map((process) => ({ fact: 'passes', process, key }) as const),
+        [VOLUME_HOST, API_PROCESS].map((process) => ({ fact: 'passes', process, key }) as const),
       ),
       ...materials.flatMap(({ id }): readonly FactWithoutBasis[] => [
         heldKeyFact(VOLUME_HOST, id),
-        { fact: 'extractable', process: FRONT, material: id, answer: 'no' },
+        { fact: 'extractable', process: API_PROCESS, material: id, answer: 'no' },
       ]),
     ),
     ...(clear ? [{ place: DATA_FOLDER, under: CLEAR }, ...copies] : []).flatMap((copy) =>

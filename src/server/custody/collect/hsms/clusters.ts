@@ -64,7 +64,7 @@ import {
   lastToClose,
   missedErasure,
   remoteImagesIn,
-  untilUnattendedBackupsExpire,
+  untilAutoUnlockBackupsExpire,
 } from './hsm-copies.ts';
 import type {
   HsmCluster,
@@ -191,7 +191,7 @@ export class Clusters implements HsmFacts {
         open: {
           machines: pastMachines,
           from: Math.max(Math.min(...clustersWithHsms.map(({ created }) => created)), material.made ?? 0),
-          to: untilUnattendedBackupsExpire(
+          to: untilAutoUnlockBackupsExpire(
             isErased && members.length === 0 ? erased : this.#closedSince(cluster, members, ownBackups),
             withMaterial,
           ),

@@ -92,7 +92,7 @@ const isUnattended = ({ content }: BackupRecord): boolean => content?.hostOpens 
  * there are backups from unattended mode, because the machine's seal decrypts those for as long as they
  * exist. Times are milliseconds since the epoch, and undefined means that the material is still accessible.
  */
-export const untilUnattendedBackupsExpire = (
+export const untilAutoUnlockBackupsExpire = (
   closed: number | undefined,
   backups: readonly BackupRecord[],
 ): number | undefined => latest([closed, ...backups.filter(isUnattended).map(erasureOf)]);

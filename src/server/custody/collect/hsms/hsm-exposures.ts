@@ -48,7 +48,7 @@ export function hsmExposures(
   const ofBackups = (period: AccessPeriod) =>
     withImages.length === 0 ? [] : readersOfStorage(context, period);
 
-  const wasSealed = wasUnattended || withImages.some((backup) => hasUnattendedImages(backup, clusters));
+  const wasSealed = wasUnattended || withImages.some((backup) => hasAutoUnlockImages(backup, clusters));
   const opened = untilBackupsExpire(periodOf(open.from, open.to, entry), wasSealed ? withImages : []);
   // Sealed (confidential) memory keeps a provider out only if nothing on the machine's disks unlocks the
   // HSMs.
@@ -84,7 +84,7 @@ const mayHaveHadImages = (
   kind === 'unknown' ||
   clusters.some((id) => id in hsmImages || remoteImages.some(({ clusterId }) => clusterId === id));
 
-const hasUnattendedImages = (
+const hasAutoUnlockImages = (
   { hsmImages = {}, remoteImages = [] }: KnownBackup,
   clusters: readonly string[],
 ): boolean =>

@@ -21,7 +21,7 @@ export const countedQuorum = ({ quorum }: HsmCluster): number | undefined =>
  * The roles that must not hold the unlock code, because they also have an HSM password, the HSMs' files, or
  * an access key that can restore a backup.
  */
-const NO_KEEPERS: readonly PartyKind[] = [
+const NO_HOLDERS: readonly PartyKind[] = [
   'tenant',
   'hsm-administrator',
   'crypto-user',
@@ -35,10 +35,10 @@ const NO_KEEPERS: readonly PartyKind[] = [
  * Adds a gap to the quorum if a declared holder of the unlock code has any further access. The declaration
  * overrides the cluster's tag, which claims that the holder has none.
  */
-export function withDeclaredKeepers(clusters: readonly HsmCluster[], people: People): readonly HsmCluster[] {
+export function withDeclaredHolders(clusters: readonly HsmCluster[], people: People): readonly HsmCluster[] {
   const keepers = people.each('keeper');
   const hasMore = (party: string, code: string) =>
-    NO_KEEPERS.some((kind) => people.of(kind).includes(party)) ||
+    NO_HOLDERS.some((kind) => people.of(kind).includes(party)) ||
     keepers.some((fact) => fact.party === party && fact.secret !== code) ||
     (['root', 'provider', 'account', 'reader'] as const).some((name) =>
       people.each(name).some((fact) => fact.party === party),
@@ -84,12 +84,12 @@ export function approvalFacts(
   if (k === undefined) return [];
   const secret = approvalName(cluster.id);
   const administrators = people.of('hsm-administrator');
-  const passwordKeepers = [people, ...accessPeriods.map((period) => period.people)]
+  const passwordHolders = [people, ...accessPeriods.map((period) => period.people)]
     .flatMap((each) => each.each('keeper'))
     .flatMap((fact) => (fact.secret === administratorName(cluster.id) ? fact.party : []));
   const groups = [
     ...administrators.filter((party) => mayBeSeveral(party, people, tenant, k)),
-    ...passwordKeepers,
+    ...passwordHolders,
   ];
   return [
     ...withBasis(
@@ -114,7 +114,7 @@ export function approvalFacts(
 function mayBeSeveral(party: string, people: People, tenant: string, size: number): boolean {
   if (people.isDeclared('hsm-administrator'))
     return people.isUnnamed(party) || people.of('hsm-administrator').length <= size;
-  const lawsOf = (name: string) =>
+  const jurisdictionsOf = (name: string) =>
     people.each('law').flatMap((fact) => (fact.party === name ? fact.law : []));
-  return lawsOf(party).some((law) => !lawsOf(tenant).includes(law));
+  return jurisdictionsOf(party).some((law) => !jurisdictionsOf(tenant).includes(law));
 }

@@ -17,9 +17,9 @@
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../../custody/facts.ts';
 import {
+  API_PROCESS,
   administratorName,
   devicePinName,
-  FRONT,
   hsmBackupName,
   hsmName,
   hsmStoreName,
@@ -35,7 +35,7 @@ import {
   unlockName,
 } from '../../../../custody/names.ts';
 import { KEPT_COPY } from '../machines/stolen-machine.ts';
-import { claimFacts, supposedPastHosting } from '../machines/tenant-machines.ts';
+import { claimFacts, simulatedPastHosting } from '../machines/tenant-machines.ts';
 import { buildFacts } from '../parties/people.ts';
 import type { KeyHistory, MaterialHistory } from '../secrets/key-history.ts';
 import type { ExposureContext } from '../secrets/material-exposures.ts';
@@ -82,7 +82,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     })),
   );
   const { present: claimed, past } = claimFacts(claimsOf(holding), given.tenant, cluster.open?.from ?? 0);
-  const hosting = supposedPastHosting(
+  const hosting = simulatedPastHosting(
     given.people.with(supposed),
     given.machine.host,
     cluster,
@@ -106,7 +106,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     ...approvalFacts(context, cluster),
     ...withBasis(enforced('the API process, which has no call that returns material', context.machine.host), {
       fact: 'extractable',
-      process: FRONT,
+      process: API_PROCESS,
       material: holding.material.id,
       answer: 'no',
     }),
@@ -115,7 +115,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
           enforced('the API process, which relays the calls of KMS to the HSMs', context.machine.host),
           {
             fact: 'passes',
-            process: FRONT,
+            process: API_PROCESS,
             key: holding.key.nameInFacts,
           },
         )
@@ -341,11 +341,11 @@ function recoveryKeyFacts(
  */
 function restoreFacts(context: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
   const { key, material, cluster } = holding;
-  const accepted = { fact: 'accepts', process: FRONT, credential: unlockName(cluster.id) } as const;
+  const accepted = { fact: 'accepts', process: API_PROCESS, credential: unlockName(cluster.id) } as const;
   return withBasis(
     enforced('the API process, which restores HSMs from a backup', context.machine.host),
     ...usersOf(context, holding).parties.map(
-      (party): FactWithoutBasis => ({ fact: 'net', party, process: FRONT }),
+      (party): FactWithoutBasis => ({ fact: 'net', party, process: API_PROCESS }),
     ),
     { ...accepted, key: key.nameInFacts, for: 'use' },
     ...(cluster.extractable ? [{ ...accepted, key: material.id, for: 'wrap' } as const] : []),

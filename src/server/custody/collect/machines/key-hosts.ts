@@ -25,7 +25,7 @@ import {
   PAST_THIEF,
   SEAL,
 } from '../../../../custody/names.ts';
-import { World } from '../../../../custody/rules/clause.ts';
+import { FactIndex } from '../../../../custody/rules/clause.ts';
 import { stillStored } from '../../../../custody/rules/has.ts';
 import type { KeyHost } from '../../records/key-hosts.ts';
 import type { AccessPeriod } from '../parties/exposures.ts';
@@ -108,7 +108,9 @@ export function keyHostAccessFacts(
   now: number,
 ): readonly Fact[] {
   if (context.machine.keyHosts === undefined) return [];
-  const stored = new Set(stillStored(new World({ at: toIsoTime(now), facts })).map(({ secret }) => secret));
+  const stored = new Set(
+    stillStored(new FactIndex({ at: toIsoTime(now), facts })).map(({ secret }) => secret),
+  );
   // A deleted key counts while a backup has it, because the key host uses any wrapped key that it is sent.
   const withCopies = keys.map((key) => ({
     ...key,

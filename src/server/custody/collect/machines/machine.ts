@@ -6,9 +6,9 @@
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, OPERATOR } from '../../../../custody/facts.ts';
 import {
+  API_PROCESS,
   DATA_FOLDER,
   ENGINE,
-  FRONT,
   SEAL,
   SEAL_FILE,
   SEAL_SERVICE,
@@ -22,7 +22,7 @@ import { REMOTE_SERVICE } from './stolen-machine.ts';
 /** Returns the facts about the server itself, which are the same for every key and bucket. */
 export function machineFacts(people: People, machine: Machine): readonly Fact[] {
   const hasKeys = !hasEnginesElsewhere(machine, people);
-  const names = hasKeys ? [FRONT, ENGINE] : [FRONT];
+  const names = hasKeys ? [API_PROCESS, ENGINE] : [API_PROCESS];
   return [
     ...processes(machine, names),
     ...buildFacts(people, machine.host, names),
@@ -56,7 +56,7 @@ function processes(machine: Machine, names: readonly string[]): readonly Fact[] 
               : 'the listener, which accepts only local calls',
             host,
           ),
-          { fact: 'tls', process: FRONT },
+          { fact: 'tls', process: API_PROCESS },
         )),
   ];
 }

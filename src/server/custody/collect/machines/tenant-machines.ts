@@ -112,7 +112,7 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
  * ends the account's declarations about it.) ../parties/ownership.ts does the same for the machines that
  * have HSMs now, and explains the exception.
  */
-export function supposedPastHosting(
+export function simulatedPastHosting(
   people: People,
   serversHost: string,
   { open, members }: HsmCluster,

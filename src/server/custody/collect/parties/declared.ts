@@ -14,16 +14,16 @@ import {
   TENANT,
   vocabulary,
 } from '../../../../custody/facts.ts';
-import { parseLaw, unknownLaw } from '../../../../custody/jurisdictions.ts';
+import { parseJurisdiction, unknownJurisdiction } from '../../../../custody/jurisdictions.ts';
 import {
+  API_PROCESS,
   backupName,
   builtInParties,
   DATA_FOLDER,
   DATABASE,
-  FRONT,
   type Names,
+  OFF_SITE_BACKUP,
   OWNER,
-  PULLED_COPY,
   SEAL,
 } from '../../../../custody/names.ts';
 import type { Declared } from '../../records/declarations.ts';
@@ -181,7 +181,7 @@ function checkedFact(
       return parties.has(fact.party) ||
         isPlaceholder(fact.party) ||
         known.earlierParties?.includes(fact.party)
-        ? checkedLaw(fact)
+        ? checkedJurisdiction(fact)
         : unknownParty(fact.party, parties);
     case 'confined':
       return parties.has(fact.party) ? { effectiveFact: fact } : unknownParty(fact.party, parties);
@@ -194,9 +194,9 @@ function checkedFact(
     case 'retention':
       return fact.place === DATABASE ? checkedNames(fact, known) : { because: `only ${DATABASE} has one` };
     case 'pruned':
-      return fact.place === backupName(PULLED_COPY)
+      return fact.place === backupName(OFF_SITE_BACKUP)
         ? checkedNames(fact, known)
-        : { because: `it applies only to ${backupName(PULLED_COPY)}` };
+        : { because: `it applies only to ${backupName(OFF_SITE_BACKUP)}` };
     case 'share':
       return checkedShare(fact, known, all);
     default:
@@ -212,10 +212,10 @@ const unknownParty = (name: string, parties: ReadonlySet<string>): CheckedFact =
  * Checks a jurisdiction. An unrecognised one is kept as written, and custody/rules/authority.ts treats it as
  * every jurisdiction.
  */
-function checkedLaw(fact: Fact & { readonly fact: 'law' }): CheckedFact {
-  const law = parseLaw(fact.law);
+function checkedJurisdiction(fact: Fact & { readonly fact: 'law' }): CheckedFact {
+  const law = parseJurisdiction(fact.law);
   return law === undefined
-    ? { effectiveFact: fact, because: unknownLaw(fact.law) }
+    ? { effectiveFact: fact, because: unknownJurisdiction(fact.law) }
     : { effectiveFact: { ...fact, law } };
 }
 
@@ -259,7 +259,7 @@ interface Named {
 const fields: Readonly<Record<string, Named>> = {
   host: { kind: 'machine', all: ({ hosts }) => hosts, worst: ({ host }) => host },
   user: { kind: 'user of the server', all: ({ users }) => users, worst: ({ user }) => user },
-  process: { kind: 'process', all: ({ processes }) => processes, worst: () => FRONT },
+  process: { kind: 'process', all: ({ processes }) => processes, worst: () => API_PROCESS },
   place: { kind: 'place', all: ({ places }) => places, worst: () => DATA_FOLDER },
   secret: { kind: 'secret', all: ({ secrets }) => secrets, worst: () => SEAL },
 };

@@ -15,7 +15,7 @@ import {
   OPERATOR,
   TENANT,
 } from '../../../../custody/facts.ts';
-import { parseLaw } from '../../../../custody/jurisdictions.ts';
+import { parseJurisdiction } from '../../../../custody/jurisdictions.ts';
 import { type AccessPeriod, accessSpans, fillFromNext, secretHolders } from './exposures.ts';
 import { type People, SERVER_ROLES } from './people.ts';
 
@@ -80,15 +80,15 @@ export function formerFacts(
  *
  * `facts` MUST have the current jurisdictions of all parties, including inherited ones.
  */
-export function earlierLawFacts(
+export function earlierJurisdictionFacts(
   accessPeriods: readonly AccessPeriod[],
   facts: readonly Fact[],
 ): readonly Fact[] {
-  const presentLaws = Map.groupBy(factsOfKind(facts, 'law'), ({ party }) => party);
+  const presentJurisdictions = Map.groupBy(factsOfKind(facts, 'law'), ({ party }) => party);
   const exposures = Map.groupBy(factsOfKind(facts, 'ever'), ({ party }) => party);
   const [selfHosted] = factsOfKind(facts, 'selfhosted');
   return factsOfKind(facts, 'party').flatMap((described) => {
-    const laws = presentLaws.get(described.party);
+    const laws = presentJurisdictions.get(described.party);
     const exposed = exposures.get(described.party);
     // A party without a jurisdiction is already subject to all of them.
     if (laws === undefined || exposed === undefined || described.kind === TENANT) return [];
@@ -96,7 +96,7 @@ export function earlierLawFacts(
     const declared = fillFromNext(
       accessPeriods.map(({ people }) => {
         const wasYours = people.each('selfhosted').some(({ account }) => account === selfHosted?.account);
-        return lawsOf(people, described.party).map((fact) => ({ fact, wasYours }));
+        return jurisdictionsOf(people, described.party).map((fact) => ({ fact, wasYours }));
       }),
     );
     const ended = declared.map((each = []) =>
@@ -106,15 +106,16 @@ export function earlierLawFacts(
         .map(({ fact }) => fact)
         .filter(({ law }) => !laws.some((present) => present.law === law)),
     );
-    const distinctLaws = new Map(ended.flat().map((fact) => [lawKey(fact), fact]));
-    return [...distinctLaws].flatMap(([key, law]) => {
-      const applies = (_: AccessPeriod, index: number) => ended[index]?.map(lawKey).includes(key) === true;
-      return underEarlierLaw(described, law, during(accessPeriods, applies, exposed));
+    const distinctJurisdictions = new Map(ended.flat().map((fact) => [jurisdictionKey(fact), fact]));
+    return [...distinctJurisdictions].flatMap(([key, law]) => {
+      const applies = (_: AccessPeriod, index: number) =>
+        ended[index]?.map(jurisdictionKey).includes(key) === true;
+      return underEarlierJurisdiction(described, law, during(accessPeriods, applies, exposed));
     });
   });
 }
 
-const lawKey = ({ party, law }: FactOf<'law'>): string => `${law} ${party}`;
+const jurisdictionKey = ({ party, law }: FactOf<'law'>): string => `${law} ${party}`;
 
 /**
  * Returns the parts of the exposures that lie in the selected periods. The first period includes the time
@@ -157,7 +158,7 @@ export function earlierOperatorFacts(
     if (exposures.length === 0) return [];
     // If no jurisdiction was declared in that time, the party is subject to all of them.
     const laws = new Map(
-      periods.flatMap(({ people }) => lawsOf(people, name).map((each) => [each.law, each])),
+      periods.flatMap(({ people }) => jurisdictionsOf(people, name).map((each) => [each.law, each])),
     );
     const party = `the former operator’s ${name}`;
     return [
@@ -171,9 +172,9 @@ export function earlierOperatorFacts(
  * Returns the valid jurisdictions that were declared for a party. The operator's people inherit the
  * operator's.
  */
-function lawsOf(people: People, party: string): readonly FactOf<'law'>[] {
+function jurisdictionsOf(people: People, party: string): readonly FactOf<'law'>[] {
   const declaredFor = (name: string) =>
-    people.each('law').filter((fact) => fact.party === name && parseLaw(fact.law) !== undefined);
+    people.each('law').filter((fact) => fact.party === name && parseJurisdiction(fact.law) !== undefined);
   const own = declaredFor(party);
   return own.length === 0 && people.worksForOperator(party) ? declaredFor(OPERATOR) : own;
 }
@@ -186,7 +187,7 @@ function clip(exposure: FactOf<'ever'>, from: number, to: number): readonly Fact
   return [{ ...exposure, from: toIsoTime(first), ...(last !== Infinity && { to: toIsoTime(last) }) }];
 }
 
-function underEarlierLaw(
+function underEarlierJurisdiction(
   { kind }: FactOf<'party'>,
   law: FactOf<'law'>,
   exposures: readonly FactOf<'ever'>[],

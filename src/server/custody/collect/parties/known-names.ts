@@ -4,6 +4,7 @@
  */
 
 import {
+  API_PROCESS,
   accountAliases,
   backupName,
   COMMAND,
@@ -12,10 +13,9 @@ import {
   DATABASE,
   domainKeyName,
   ENGINE,
-  FRONT,
   type Names,
   OBJECT_BUCKET,
-  PULLED_COPY,
+  OFF_SITE_BACKUP,
   SEAL,
   SEAL_FILE,
   SESSION_KEY,
@@ -70,13 +70,13 @@ export function collectKnownNames({
     keyHosts: hostsWithRootKey(machine),
     hosts: [...hsms.hosts, ...registered.hosts],
     users: [user, ...hsms.users, ...registered.users],
-    processes: [FRONT, ENGINE, ...hsms.processes, ...registered.processes],
+    processes: [API_PROCESS, ENGINE, ...hsms.processes, ...registered.processes],
     places: [
       DATA_FOLDER,
       SEAL_FILE,
       OBJECT_BUCKET,
       ...database,
-      backupName(PULLED_COPY),
+      backupName(OFF_SITE_BACKUP),
       ...backups.map(({ id }) => backupName(id)),
       ...hsms.places,
       ...registered.places,

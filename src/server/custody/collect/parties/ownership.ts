@@ -20,14 +20,14 @@ import {
   OPERATOR,
   TENANT,
 } from '../../../../custody/facts.ts';
-import { accountAliases, OWNER, outsiderParty, SLOT_HOLDERS } from '../../../../custody/names.ts';
+import { accountAliases, externalParty, OWNER, SLOT_HOLDERS } from '../../../../custody/names.ts';
 import type { Account } from '../../../platform/auth/accounts.ts';
 import { plainBackupHolders } from '../hsms/device.ts';
 import { isQuorum } from '../machines/machine.ts';
 import { machinesOf } from '../machines/nodes.ts';
 import type { Machine } from '../sources.ts';
 import type { AccessPeriod } from './exposures.ts';
-import { earlierLawFacts, earlierOperatorFacts } from './former-parties.ts';
+import { earlierJurisdictionFacts, earlierOperatorFacts } from './former-parties.ts';
 import type { People } from './people.ts';
 
 export interface Owners {
@@ -47,22 +47,26 @@ interface Context {
 const HOLDERS_ARE_YOURS = 'you run the server, so the holders of its device’s backups work for you';
 
 /** Returns the facts with owners, hosting companies and inherited jurisdictions filled in. */
-export function withSetUp(given: readonly Fact[], context: Context, owners: Owners): readonly Fact[] {
+export function applyDeployment(given: readonly Fact[], context: Context, owners: Owners): readonly Fact[] {
   const { people } = context;
   const isNamed = (account: Owners['accounts'][number]) => declarationOf(people, account);
   const selfHosted = owners.accounts.every(isNamed) ? owners.accounts.map(isNamed)[0] : undefined;
   const facts = withOwnerAsTenant(given, people, owners)
     .filter(({ fact }) => fact !== 'selfhosted' && fact !== 'hosted')
-    .map((fact) => (isOtherTenant(fact, owners) ? { ...fact, ...outsiderParty(fact.party) } : fact));
+    .map((fact) => (isOtherTenant(fact, owners) ? { ...fact, ...externalParty(fact.party) } : fact));
   const owned = selfHosted ? withOwnAccounts(runByOwner(facts, context, owners, selfHosted), context) : facts;
-  const withLaws = withInheritedLaws([...owned, ...hostingFacts(owned, context)], context, owners);
+  const withJurisdictions = withInheritedJurisdictions(
+    [...owned, ...hostingFacts(owned, context)],
+    context,
+    owners,
+  );
   const { accessPeriods } = context;
   const isSelfHostedIn = ({ people: declared }: AccessPeriod) =>
     owners.accounts.every((account) => declarationOf(declared, account));
   return [
-    ...withLaws,
-    ...earlierLawFacts(accessPeriods, withLaws),
-    ...(selfHosted ? earlierOperatorFacts(accessPeriods, withLaws, isSelfHostedIn) : []),
+    ...withJurisdictions,
+    ...earlierJurisdictionFacts(accessPeriods, withJurisdictions),
+    ...(selfHosted ? earlierOperatorFacts(accessPeriods, withJurisdictions, isSelfHostedIn) : []),
   ];
 }
 
@@ -104,17 +108,18 @@ function runByOwner(
   { accounts, tenants }: Owners,
   declaration: FactOf<'selfhosted'>,
 ): readonly Fact[] {
-  const lawsOf = (parties: readonly string[]) =>
+  const jurisdictionsOf = (parties: readonly string[]) =>
     factsOfKind(facts, 'law').flatMap(({ party, law }) => (parties.includes(party) ? law : []));
   const home = [
-    ...lawsOf([OPERATOR, OWNER, ...tenants, ...people.serversUser]),
+    ...jurisdictionsOf([OPERATOR, OWNER, ...tenants, ...people.serversUser]),
     ...accounts.flatMap(({ laws = [] }) => laws),
   ];
-  const hasForeignLaw = (party: string) => lawsOf([party]).some((law) => !home.includes(law));
+  const hasForeignJurisdiction = (party: string) =>
+    jurisdictionsOf([party]).some((law) => !home.includes(law));
   const isAbroad = ({ party, kind }: FactOf<'party'>) =>
-    (kind === 'approver' || kind === 'keeper') && hasForeignLaw(party);
+    (kind === 'approver' || kind === 'keeper') && hasForeignJurisdiction(party);
   const holders = plainBackupHolders(facts)
-    .filter((party) => !hasForeignLaw(party))
+    .filter((party) => !hasForeignJurisdiction(party))
     .map((party): FactWithoutBasis => ({ fact: 'party', party, kind: UNKNOWN_ROLE, owner: TENANT }));
   const isOwn = (fact: FactOf<'party'>) =>
     fact.owner === OPERATOR &&
@@ -189,7 +194,7 @@ function hostingFacts(facts: readonly Fact[], { people, machine }: Context): rea
  * Replaces the jurisdictions of the groups `operator` and `owner` with facts that give them to the groups'
  * members.
  */
-function withInheritedLaws(
+function withInheritedJurisdictions(
   facts: readonly Fact[],
   { people, machine }: Context,
   owners: Owners,

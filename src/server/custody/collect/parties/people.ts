@@ -18,7 +18,7 @@ import {
   partyKinds,
   TENANT,
 } from '../../../../custody/facts.ts';
-import { accountAliases, FRONT, SEAL } from '../../../../custody/names.ts';
+import { API_PROCESS, accountAliases, SEAL } from '../../../../custody/names.ts';
 import type { Machine } from '../sources.ts';
 
 /** The roles that every server has. Their placeholders belong to the operator. */
@@ -148,7 +148,7 @@ export function peopleFacts(people: People, machine: Machine, tenants: readonly 
     ...thieves(machine),
     ...withBasis(assumed('a proxy or a tunnel may lead to it, whatever address it listens on'), {
       fact: 'reachable',
-      process: FRONT,
+      process: API_PROCESS,
     }),
   ];
 }

@@ -36,7 +36,7 @@ export const isPlaceholder = (name: string): boolean =>
  * Whether a party can have a jurisdiction. Names that stand for an open set of callers cannot, and are
  * subject to every jurisdiction.
  */
-export const canHaveLaw = (party: string): boolean =>
+export const canHaveJurisdiction = (party: string): boolean =>
   ![ANYBODY, 'any account', HIDDEN_ACCOUNT].includes(party) && !party.startsWith(UNNAMED);
 
 /**

@@ -7,7 +7,7 @@
 import type { AccountId } from '../../../../base/ids.ts';
 import { enforced, withBasis } from '../../../../custody/basis.ts';
 import type { Fact } from '../../../../custody/facts.ts';
-import { FRONT, sseS3Name } from '../../../../custody/names.ts';
+import { API_PROCESS, sseS3Name } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { bucketsByAccount, getBucket, type StoredBucket } from '../../../services/s3/index.ts';
@@ -51,7 +51,7 @@ export function bucketKeyFacts(
   return [...new Set(open.map(({ account }) => account))].flatMap((account) =>
     withBasis(enforced(`the API process, which has the keys of ${open.length} buckets open`, host), {
       fact: 'live',
-      process: FRONT,
+      process: API_PROCESS,
       key: sseS3Name(account),
     }),
   );

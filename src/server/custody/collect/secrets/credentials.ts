@@ -6,10 +6,10 @@ import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../../custody/facts.ts';
 import {
+  API_PROCESS,
   credentialName,
   DATA_FOLDER,
-  FRONT,
-  outsiderParty,
+  externalParty,
   RECOVERY_FOLDER,
 } from '../../../../custody/names.ts';
 import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
@@ -56,7 +56,7 @@ export function credentialFacts(
               withBasis(
                 enforced('the API process, which accepts calls signed with it', machine.host),
                 { fact: 'keeper', party, secret },
-                { fact: 'net', party, process: FRONT },
+                { fact: 'net', party, process: API_PROCESS },
               ),
             ),
         ]),
@@ -76,9 +76,9 @@ export function otherAccountFacts(
   return [
     ...withBasis(
       recorded('store'),
-      ...(isDeclared ? [] : [outsiderParty(party)]),
+      ...(isDeclared ? [] : [externalParty(party)]),
       { fact: 'keeper', party, secret },
-      { fact: 'net', party, process: FRONT },
+      { fact: 'net', party, process: API_PROCESS },
     ),
     ...placesOf(people, machine, account),
   ];

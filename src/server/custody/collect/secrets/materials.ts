@@ -6,7 +6,7 @@
 import type { AccountId } from '../../../../base/ids.ts';
 import { assumed, enforced, isAssumed, recorded, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, FactOf, FactWithoutBasis } from '../../../../custody/facts.ts';
-import { DATA_FOLDER, ENGINE, FRONT } from '../../../../custody/names.ts';
+import { API_PROCESS, DATA_FOLDER, ENGINE } from '../../../../custody/names.ts';
 import type { Export, LineageRecord } from '../../../services/kms/index.ts';
 import { engineHostOf } from '../machines/key-hosts.ts';
 import { exposures } from '../parties/exposures.ts';
@@ -119,7 +119,10 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
   const last = storagePeriods.at(-1);
   if (last === undefined) return [];
   const stored = storedIn(DATA_FOLDER, domainKeys, { kind: 'key-material', name: id });
-  const neverExported = enforced('the engine, which never returns material in plaintext', engineHostOf(machine));
+  const neverExported = enforced(
+    'the engine, which never returns material in plaintext',
+    engineHostOf(machine),
+  );
   const extractable = (process: string): FactWithoutBasis => ({
     fact: 'extractable',
     process,
@@ -128,7 +131,7 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
   });
   return [
     ...withBasis(recorded('store', last.begin.entry), ...stored),
-    ...withBasis(neverExported, extractable(FRONT), extractable(ENGINE)),
+    ...withBasis(neverExported, extractable(API_PROCESS), extractable(ENGINE)),
     ...engineExposures(context, key, material),
     ...(last.end === undefined ? inMemory(machine, key, id) : destructionFacts(context, id, last.end.entry)),
   ];
@@ -141,9 +144,9 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
 const inRequests = ({ host }: Machine, key: KeyHistory, id: string): readonly Fact[] =>
   withBasis(
     enforced('the API process, to which clients send the key with each request', host),
-    { fact: 'mem', process: FRONT, secret: id },
-    { fact: 'live', process: FRONT, key: key.nameInFacts },
-    { fact: 'passes', process: FRONT, key: key.nameInFacts },
+    { fact: 'mem', process: API_PROCESS, secret: id },
+    { fact: 'live', process: API_PROCESS, key: key.nameInFacts },
+    { fact: 'passes', process: API_PROCESS, key: key.nameInFacts },
   );
 
 const inMemory = (machine: Machine, key: KeyHistory, id: string): readonly Fact[] =>
@@ -152,7 +155,7 @@ const inMemory = (machine: Machine, key: KeyHistory, id: string): readonly Fact[
     { fact: 'mem', process: ENGINE, secret: id },
     { fact: 'live', process: ENGINE, key: key.nameInFacts },
     { fact: 'passes', process: ENGINE, key: key.nameInFacts },
-    { fact: 'passes', process: FRONT, key: key.nameInFacts },
+    { fact: 'passes', process: API_PROCESS, key: key.nameInFacts },
   );
 
 /**

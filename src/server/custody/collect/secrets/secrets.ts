@@ -7,12 +7,12 @@
 import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import {
+  API_PROCESS,
   COMMAND,
   credentialName,
   DATA_FOLDER,
   domainKeyName,
   ENGINE,
-  FRONT,
   SEAL,
   SESSION_KEY,
   unlockName,
@@ -138,7 +138,7 @@ export const sessionKeyFacts = ({ host }: Machine, facts: readonly Fact[]): read
   factsOfKind(facts, 'accepts')
     .filter(
       ({ process, credential }) =>
-        process === FRONT && credential !== COMMAND && !credential.startsWith(unlockName('')),
+        process === API_PROCESS && credential !== COMMAND && !credential.startsWith(unlockName('')),
     )
     .map((accepts) => ({
       ...accepts,

@@ -6,7 +6,7 @@
 
 import { enforced, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
-import { DATABASE, FRONT, volumeHostName } from '../../../../custody/names.ts';
+import { API_PROCESS, DATABASE, volumeHostName } from '../../../../custody/names.ts';
 import type { BackupGroup } from '../copies/backups.ts';
 import { isVolumeKey } from '../copies/disks.ts';
 import { presentKeyHosts } from '../machines/key-hosts.ts';
@@ -43,7 +43,7 @@ export const placeOfSecret = (secret: FileSecret): string => `settings-file:${se
 const credential = (secret: string, facts: readonly FactWithoutBasis[]): ReturnType<DescribeSecret> =>
   facts.length === 0
     ? { facts, inFile: [] }
-    : { facts: [...facts, { fact: 'mem', process: FRONT, secret }], inFile: [secret] };
+    : { facts: [...facts, { fact: 'mem', process: API_PROCESS, secret }], inFile: [secret] };
 
 const opening =
   (isOpened: (group: BackupGroup) => boolean): DescribeSecret =>

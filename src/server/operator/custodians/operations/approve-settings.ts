@@ -2,7 +2,7 @@ import { structure } from '../../../../base/aws/operator-shapes.ts';
 import { validationError } from '../../../../base/errors.ts';
 import { rulesTable } from '../../../platform/service/custodians/rules.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import { changesInWords, settingsInWords } from '../descriptions.ts';
+import { changesText, settingsText } from '../descriptions.ts';
 import { loadRules, noCustodians, requireEffects } from '../gate.ts';
 import { countWithdrawals } from '../held-settings.ts';
 import type { CustodianParts } from '../parts.ts';
@@ -43,7 +43,7 @@ async function plan(parts: CustodianParts) {
   const stored = await loadRules(parts);
   if (stored === undefined) throw noCustodians();
   const settings = parts.givenSettings();
-  const effects = changesInWords(settingsInWords(stored.value.settings), settingsInWords(settings));
+  const effects = changesText(settingsText(stored.value.settings), settingsText(settings));
   if (effects.length === 0)
     throw validationError('No setting awaits approval. Change it first, and reload or restart the server.');
   return { stored, settings, effects };

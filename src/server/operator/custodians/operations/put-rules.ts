@@ -5,7 +5,7 @@ import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 import { checkPendingDelays } from '../../../orders/checks.ts';
 import { RULES_ROW, rulesTable } from '../../../platform/service/custodians/rules.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import { changesInWords, rulesInWords, settingsInWords } from '../descriptions.ts';
+import { changesText, rulesText, settingsText } from '../descriptions.ts';
 import { loadRules, requireEffects } from '../gate.ts';
 import type { CustodianParts } from '../parts.ts';
 
@@ -66,8 +66,8 @@ async function plan(input: Input, parts: CustodianParts) {
   await checkPendingDelays(parts.rows, rules);
   const settings = stored?.value.settings ?? parts.givenSettings();
   const effects = stored
-    ? changesInWords(rulesInWords(stored.value.rules), rulesInWords(rules))
-    : ['Appoint custodians. This cannot be undone.', ...rulesInWords(rules), ...settingsInWords(settings)];
+    ? changesText(rulesText(stored.value.rules), rulesText(rules))
+    : ['Appoint custodians. This cannot be undone.', ...rulesText(rules), ...settingsText(settings)];
   if (effects.length === 0) throw validationError('These rules are in force already.');
   return { stored, rules, settings, effects };
 }

@@ -8,7 +8,7 @@
 import type { Clock } from '../../../../base/clock.ts';
 import type { Log } from '../../../../base/log.ts';
 import { coalesceRuns } from '../../../../base/scheduling/coalesce-runs.ts';
-import { asParty, SERVER } from '../../../../base/scheduling/party.ts';
+import { asParty, SERVER_PARTY } from '../../../../base/scheduling/party.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import type { JsonObject } from '../../../../base/text/json.ts';
 import { isLostEntry } from '../../../../verify/log/entry.ts';
@@ -288,7 +288,7 @@ export class RowLog {
       next.set(key, state);
       // All tenants wait for these states, so yield as the server, and not in the queue of the tenant that
       // triggered the work.
-      if (replaced.length % ROWS_PER_STEP === 0) await asParty(SERVER, yieldIfDue);
+      if (replaced.length % ROWS_PER_STEP === 0) await asParty(SERVER_PARTY, yieldIfDue);
     }
     return () => {
       for (const earlier of this.reads)

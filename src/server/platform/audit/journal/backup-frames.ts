@@ -11,7 +11,7 @@ import { JOURNAL_FOLDER } from '../../../../base/files/data-files.ts';
 import { type JournalBlock, type JournalEntry, JournalError } from '../contract.ts';
 import { decodeBlock } from './format.ts';
 
-const FRAME_HEAD = 17;
+const FRAME_HEADER_SIZE = 17;
 /** This bounds the memory that a hostile frame can take. A block has at most half as much. */
 const MAX_DATA = 2 * 1024 * 1024;
 
@@ -39,7 +39,7 @@ export function parseLogFilePath(path: string): LogFile | undefined {
 }
 
 export function encodeLogFrame({ first, count, beginsSegment, data }: LogFrame): Buffer {
-  const head = Buffer.alloc(FRAME_HEAD);
+  const head = Buffer.alloc(FRAME_HEADER_SIZE);
   head.writeBigUInt64BE(BigInt(first), 0);
   head.writeUInt32BE(count, 8);
   head.writeUInt8(Number(beginsSegment), 12);
@@ -57,17 +57,17 @@ export async function* readLogFrames(
   let rest = Buffer.alloc(0);
   for await (const chunk of chunks) {
     rest = Buffer.concat([rest, chunk]);
-    while (rest.length >= FRAME_HEAD) {
+    while (rest.length >= FRAME_HEADER_SIZE) {
       const size = rest.readUInt32BE(13);
       if (size > MAX_DATA) throw malformed();
-      if (rest.length < FRAME_HEAD + size) break;
+      if (rest.length < FRAME_HEADER_SIZE + size) break;
       yield {
         first: Number(rest.readBigUInt64BE(0)),
         count: rest.readUInt32BE(8),
         beginsSegment: rest.readUInt8(12) === 1,
-        data: rest.subarray(FRAME_HEAD, FRAME_HEAD + size),
+        data: rest.subarray(FRAME_HEADER_SIZE, FRAME_HEADER_SIZE + size),
       };
-      rest = rest.subarray(FRAME_HEAD + size);
+      rest = rest.subarray(FRAME_HEADER_SIZE + size);
     }
   }
   if (rest.length > 0) throw malformed();

@@ -19,7 +19,7 @@ const PAGE = 1000;
 const KEPT = 20_000;
 
 /** Verifies the chain between consecutive heads, and keeps the hashes of the latest block headers. */
-export class Links {
+export class ForkDetector {
   /** The hashes of the latest headers by their first index, oldest first. */
   readonly #hashes = new Map<number, string>();
   #from = Infinity;

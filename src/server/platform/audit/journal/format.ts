@@ -17,7 +17,7 @@ import { BODY_MAX } from '../event-body.ts';
 
 export const BATCH_MAX = 64 * MIB;
 export const BLOCK_MAX = MIB;
-const RECORD_HEAD = 8;
+const RECORD_HEADER_SIZE = 8;
 /** Smaller batches are not compressed, because setting up the compressor would cost more than it saves. */
 const COMPRESS_FROM = 8192;
 const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
@@ -92,7 +92,7 @@ export const macOf = async (authenticator: RowAuthenticator, facts: MacFacts): P
   assertDefined((await authenticator.authenticate([facts]))[0], 'MAC');
 
 export const recordSize = ({ envelope, body }: LogRecord): number =>
-  RECORD_HEAD + envelope.length + body.length;
+  RECORD_HEADER_SIZE + envelope.length + body.length;
 
 /** Throws RangeError for an event that the journal cannot hold. */
 export function checkEventSize({ envelope, body }: LogRecord): void {
@@ -167,9 +167,9 @@ function packRecords(events: readonly LogRecord[], bytes: Buffer, start: number)
 function unpackRecords(bytes: Buffer, start: number, originals?: readonly LogRecord[]): LogRecord[] {
   const records: LogRecord[] = [];
   for (let at = start; at < bytes.length; ) {
-    const bodyAt = at + RECORD_HEAD + bytes.readUInt32BE(at);
+    const bodyAt = at + RECORD_HEADER_SIZE + bytes.readUInt32BE(at);
     const end = bodyAt + bytes.readUInt32BE(at + 4);
-    const envelope = bytes.subarray(at + RECORD_HEAD, bodyAt);
+    const envelope = bytes.subarray(at + RECORD_HEADER_SIZE, bodyAt);
     const body = bytes.subarray(bodyAt, end);
     const original = originals?.[records.length];
     records.push(

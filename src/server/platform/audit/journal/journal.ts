@@ -30,7 +30,7 @@ import {
 } from '../contract.ts';
 import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-event.ts';
 import { Appender, type AppendFence, journalFailure } from './appender.ts';
-import { Links } from './fork-detector.ts';
+import { ForkDetector } from './fork-detector.ts';
 import type { Head } from './format.ts';
 import { createHead, type LogParts, readHead, type StoredHead } from './head.ts';
 import { expireSegments, replaceLogMacs } from './maintenance.ts';
@@ -62,7 +62,7 @@ export class BlockJournal implements ServerJournal {
   readonly damage = new DamageReports<number>();
   readonly #options: JournalOptions;
   #opened: { readonly parts: LogParts; readonly reader: LogReader; readonly appender: Appender } | undefined;
-  readonly #links = new Links();
+  readonly #links = new ForkDetector();
   readonly #recent = new RecentEntries();
   #stored: StoredHead | undefined;
   #isClosed = false;
@@ -150,7 +150,7 @@ export class BlockJournal implements ServerJournal {
   async isContinuedBy(store: JournalStore): Promise<boolean> {
     if (this.#opened === undefined) return true;
     const { head } = await readHead({ ...this.#opened.parts, store });
-    return new Links().follow(store, this.#head, head).then(
+    return new ForkDetector().follow(store, this.#head, head).then(
       () => true,
       (error: unknown) => (error instanceof JournalError ? false : Promise.reject(error)),
     );

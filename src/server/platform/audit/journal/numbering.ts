@@ -19,7 +19,7 @@ export interface Tampering {
   readonly missing: number;
 }
 
-export interface SiftedPage {
+export interface FilteredPage {
   /** The events that the journal does not have yet, in order. */
   readonly events: LogRecord[];
   readonly taken: bigint[];
@@ -28,18 +28,18 @@ export interface SiftedPage {
 }
 
 /** Reads the first batches of a range, and leaves out those that are forged or repeated. */
-export async function siftBatches(
+export async function filterBatches(
   { store, authenticator }: LogParts<BatchSource>,
   head: Head,
   writers: WriterStates,
   range: BatchRange,
   own?: OwnBatches,
-): Promise<SiftedPage> {
+): Promise<FilteredPage> {
   const rows = await store.readBatches(range);
   const others = rows.filter(({ data }) => !own?.has(data));
   const valid = await verifyBatches(authenticator, head.id, others);
   const forged = new Set(others.filter((_, i) => !valid[i]));
-  const page: SiftedPage = { events: [], taken: [], refused: [], hasOwnBatch: others.length < rows.length };
+  const page: FilteredPage = { events: [], taken: [], refused: [], hasOwnBatch: others.length < rows.length };
   let bytes = 0;
   for (const row of rows) {
     const { id, data } = row;
@@ -68,9 +68,9 @@ export async function numberBatches(
   parts: LogParts,
   stored: StoredHead,
   { range, now, own, alarm }: Numbering,
-): Promise<(SiftedPage & { readonly stored: StoredHead }) | undefined> {
+): Promise<(FilteredPage & { readonly stored: StoredHead }) | undefined> {
   const writers = new WriterStates(stored.head);
-  const page = await siftBatches(parts, stored.head, writers, range, own);
+  const page = await filterBatches(parts, stored.head, writers, range, own);
   const { events, taken, refused } = page;
   if (taken.length === 0) return undefined;
   const found = { forged: refused.length, missing: writers.missing };

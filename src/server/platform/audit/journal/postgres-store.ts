@@ -189,12 +189,12 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   readonly compressesBatches = true;
   /** Segments never end early, because each is a partition, and PostgreSQL plans slowly if there are many. */
   readonly isSegmentFull = false;
-  readonly #rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>;
+  readonly #rows: Pick<PostgresStore, 'database' | 'gate' | 'readSnapshot'>;
   readonly #sent = new SentBatches();
   readonly #lock = 2 ** 32 + randomBelow(2 ** 48 - 2 ** 32);
 
   /** If `transaction` is given, the journal is read and extended in that transaction. */
-  constructor(rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>, transaction?: Queryable) {
+  constructor(rows: Pick<PostgresStore, 'database' | 'gate' | 'readSnapshot'>, transaction?: Queryable) {
     super(transaction ?? rows.database);
     this.#rows = rows;
   }
@@ -281,8 +281,8 @@ export class PostgresJournalStore extends Reads implements JournalStore {
     await this.database.query(sql, [segment]);
   }
 
-  async cut() {
-    const rows = await this.#rows.cut();
+  async readSnapshot() {
+    const rows = await this.#rows.readSnapshot();
     try {
       // Dropping a partition ignores snapshots, so only a lock keeps it.
       await rows.query('LOCK ONLY lockholm.log_block IN ACCESS SHARE MODE');

@@ -8,7 +8,7 @@
  * acceptance suite in test/server/platform/audit/journal-suite.ts.
  */
 import { MIB } from '../../../../base/lru-cache.ts';
-import type { LogBatch, RowRef, StoreCut } from '../../database/contract.ts';
+import type { LogBatch, ReadSnapshot, RowRef } from '../../database/contract.ts';
 import type { AccountRange, JournalError, ReadFilter } from '../contract.ts';
 
 /** These bound the memory of one read, and the time for which its result blocks the event loop. */
@@ -116,8 +116,8 @@ export interface BatchSource extends Pick<BlockSource, 'damaged'> {
 }
 
 /** A consistent read snapshot of the rows and the journal. */
-export interface JournalCut {
-  readonly rows: StoreCut;
+export interface JournalReadSnapshot {
+  readonly rows: ReadSnapshot;
   /** Readable until `rows` is closed. */
   readonly journal: BatchSource & BlockSource;
 }
@@ -163,6 +163,6 @@ export interface JournalStore extends BatchSource, BlockSource {
   replaceBlock(segment: number, block: NewBlock): Promise<void>;
   /** Removes an expired segment. If it is in use, it may be left for a later call. */
   dropSegment(segment: number): Promise<void>;
-  cut(): Promise<JournalCut>;
+  readSnapshot(): Promise<JournalReadSnapshot>;
   close(): Promise<void>;
 }

@@ -7,9 +7,9 @@ import { entryTime } from '../../../../verify/log/entry.ts';
 import { type JournalEntry, JournalError, type ReadFilter } from '../contract.ts';
 import { type LogRecord, recordSize } from './format.ts';
 import { createHead, type Extension, extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
-import { type SiftedPage, siftBatches } from './numbering.ts';
+import { type FilteredPage, filterBatches } from './numbering.ts';
 import { LogReader } from './reader.ts';
-import type { JournalCut } from './store.ts';
+import type { JournalReadSnapshot } from './store.ts';
 import { WriterStates } from './writers.ts';
 
 const CHUNK_BYTES = 4 * MIB;
@@ -37,14 +37,14 @@ export interface LogSnapshot {
 }
 
 /** Reads the head and all waiting batches. Rejects with JournalError or StoreError. */
-export async function snapshotLog(parts: LogParts<JournalCut['journal']>): Promise<LogSnapshot> {
+export async function snapshotLog(parts: LogParts<JournalReadSnapshot['journal']>): Promise<LogSnapshot> {
   const { head, mac, waiting } = await readHead(parts);
   const { name, first, size, lastTime } = head;
   const reader = new LogReader(parts, () => head);
   const writers = new WriterStates(head);
-  const pages: SiftedPage[] = [];
+  const pages: FilteredPage[] = [];
   for (let [from, newest] = waiting ?? [1n, 0n]; from <= newest; ) {
-    const page = await siftBatches(parts, head, writers, [from, newest]);
+    const page = await filterBatches(parts, head, writers, [from, newest]);
     pages.push(page);
     from = (page.taken.at(-1) ?? newest) + 1n;
   }

@@ -1,5 +1,5 @@
 /** Writes rows directly into a PostgreSQL database that no node is using, for a restore or a roll forward. */
-import { type Row, type StoreCut, StoreError, type TableName } from '../contract.ts';
+import { type ReadSnapshot, type Row, StoreError, type TableName } from '../contract.ts';
 import { countTable } from '../recount.ts';
 import type { Database, Queryable } from './database.ts';
 
@@ -42,16 +42,16 @@ export const recordRestore = (database: Queryable, id: string) =>
  * Copies all rows of a read snapshot into an empty database, atomically. The change feed begins at the
  * snapshot's position.
  */
-export const loadRows = (database: Database, cut: StoreCut, restore: string): Promise<void> =>
+export const loadRows = (database: Database, readSnapshot: ReadSnapshot, restore: string): Promise<void> =>
   database.transaction(async (transaction) => {
     await transaction.query(LOCK_HEAD);
     await requireEmpty(transaction, database.name);
-    for (let page = await cut.next(); page.length > 0; page = await cut.next())
+    for (let page = await readSnapshot.next(); page.length > 0; page = await readSnapshot.next())
       await transaction.query(
         INSERT_ROWS,
         COLUMNS.map((name) => page.map((row) => row[name])),
       );
-    await transaction.query('UPDATE lockholm.head SET position = $1, pruned = $1', [cut.position]);
+    await transaction.query('UPDATE lockholm.head SET position = $1, pruned = $1', [readSnapshot.position]);
     await recordRestore(transaction, restore);
   });
 
@@ -72,7 +72,7 @@ export const replaceRows = (database: Queryable, rows: readonly Row[]) =>
   );
 
 /** Empties some tables and the change feed, and continues at `position`. */
-export async function breakHistory(database: Queryable, emptied: readonly TableName[], position: string) {
+export async function resetChangeFeed(database: Queryable, emptied: readonly TableName[], position: string) {
   await database.query('DELETE FROM lockholm.stored_row WHERE tbl = ANY ($1)', [emptied]);
   // The next start recounts. It would take an outdated count of objects as evidence of lost rows.
   if (emptied.includes(countTable.name))

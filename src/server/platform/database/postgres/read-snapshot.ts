@@ -3,7 +3,7 @@
  * section 13.2.2).
  */
 import { checkPosition, checkTable } from '../check.ts';
-import type { LedgerEntry, Row, StoreCut } from '../contract.ts';
+import type { LedgerEntry, ReadSnapshot, Row } from '../contract.ts';
 import { allEntriesSql, talliesSql } from '../ledger-sql.ts';
 import type { StoredTally } from '../tally-contract.ts';
 import type { Queryable, Transaction } from './database.ts';
@@ -21,13 +21,13 @@ const CHANGED = `
   LEFT JOIN lockholm.stored_row USING (tbl, id)`;
 
 /** A read snapshot whose `query` can read other SQL tables in the same transaction. */
-export interface PostgresCut extends StoreCut, Queryable {}
+export interface PostgresReadSnapshot extends ReadSnapshot, Queryable {}
 
 /** Turns a transaction into a read snapshot. `head` MUST have been read in that transaction. */
-export async function openCut(
+export async function openReadSnapshot(
   { query, rollback }: Transaction,
   head: { readonly position: string; readonly pruned: string; readonly schema: number },
-): Promise<PostgresCut> {
+): Promise<PostgresReadSnapshot> {
   // The snapshot keeps PostgreSQL from removing dead rows, so it must end soon after a node's machine has
   // vanished.
   await query(KEEP_ALIVE);

@@ -27,7 +27,7 @@ import { CommitQueue, type Outcome } from './commits.ts';
 import { Database, prepare } from './database.ts';
 import { type CommitMark, Gate, readGateHead } from './gate.ts';
 import { ensureSchema, readSchema } from './migrate.ts';
-import { openCut, type PostgresCut } from './read-snapshot.ts';
+import { openReadSnapshot, type PostgresReadSnapshot } from './read-snapshot.ts';
 
 interface Head extends CommitMark {
   readonly pruned: string;
@@ -189,12 +189,12 @@ export class PostgresStore implements Store {
     return this.erase();
   }
 
-  cut(): Promise<PostgresCut> {
+  readSnapshot(): Promise<PostgresReadSnapshot> {
     return this.#commits.between(async () => {
       // A statement that fails ends its transaction.
       const transaction = await this.database.begin('REPEATABLE READ READ ONLY');
       const head = only(await transaction.query<Head>(HEAD.text, this.#expectedHead()));
-      return openCut(transaction, this.gate.see(head));
+      return openReadSnapshot(transaction, this.gate.see(head));
     });
   }
 

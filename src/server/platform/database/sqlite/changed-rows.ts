@@ -24,7 +24,7 @@ const WITHOUT_INDEX = `
 
 const EMPTY = { content: new Uint8Array(), mac: new Uint8Array() };
 
-/** Yields the rows as `StoreCut.next` describes them. `db` MUST be in a transaction. */
+/** Yields the rows as `ReadSnapshot.next` describes them. `db` MUST be in a transaction. */
 export function* readChangedRows(db: DatabaseSync, since: string): Generator<Row> {
   const reads = new Reads(db);
   const hidden = new Map<string, Row>();

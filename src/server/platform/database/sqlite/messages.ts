@@ -6,9 +6,9 @@ import type {
   AccountUsage,
   ChangeEntry,
   CommitResult,
-  CutFacts,
   LedgerEntry,
   LogBatch,
+  ReadSnapshotFacts,
   Row,
   RowRef,
   ScanOptions,
@@ -30,8 +30,8 @@ export interface CountPage {
   readonly last?: string;
 }
 
-export interface OpenedCut extends CutFacts, Pick<BatchPage, 'batches'> {
-  readonly cut: number;
+export interface OpenedReadSnapshot extends ReadSnapshotFacts, Pick<BatchPage, 'batches'> {
+  readonly readSnapshot: number;
 }
 
 export interface Operations {
@@ -50,12 +50,12 @@ export interface Operations {
   dropBatches: { args: { ids: readonly bigint[] }; result: undefined };
   erase: { args: object; result: 'erased' };
   eraseAll: { args: object; result: 'erased' };
-  cut: { args: object; result: OpenedCut };
-  readCut: { args: { cut: number; since: string | undefined }; result: readonly Row[] };
-  readTable: { args: { cut: number; table: TableName }; result: readonly Row[] };
-  readLedger: { args: { cut: number }; result: readonly LedgerEntry[] };
-  readTallies: { args: { cut: number }; result: readonly StoredTally[] };
-  closeCut: { args: { cut: number }; result: undefined };
+  readSnapshot: { args: object; result: OpenedReadSnapshot };
+  queryReadSnapshot: { args: { readSnapshot: number; since: string | undefined }; result: readonly Row[] };
+  readTable: { args: { readSnapshot: number; table: TableName }; result: readonly Row[] };
+  readLedger: { args: { readSnapshot: number }; result: readonly LedgerEntry[] };
+  readTallies: { args: { readSnapshot: number }; result: readonly StoredTally[] };
+  closeReadSnapshot: { args: { readSnapshot: number }; result: undefined };
   close: { args: object; result: undefined };
 }
 export type OperationName = keyof Operations;

@@ -9,7 +9,7 @@ import { StoreError } from '../contract.ts';
 import { allEntriesSql, talliesSql } from '../ledger-sql.ts';
 import type { StoredTally } from '../tally-contract.ts';
 import { readChangedRows } from './changed-rows.ts';
-import type { OpenedCut } from './messages.ts';
+import type { OpenedReadSnapshot } from './messages.ts';
 import { schemaOf } from './migrate.ts';
 import { Reads } from './reads.ts';
 
@@ -21,22 +21,22 @@ const ROWS = 'SELECT tbl AS "table", id, CAST(version AS REAL) AS version, conte
 const ALL = `${ROWS} ORDER BY tbl, id`;
 const OF_TABLE = `${ROWS} WHERE tbl = ? ORDER BY id`;
 
-interface OpenCut {
+interface OpenReadSnapshot {
   readonly db: DatabaseSync;
   readonly cursors: Map<string, Iterator<unknown>>;
   readonly closed: PromiseWithResolvers<void>;
 }
 
 /** The open read snapshots of the store's worker, by number. Their rows are read in pages. */
-export class Cuts {
+export class ReadSnapshots {
   readonly #path: string;
-  readonly #open = new Map<number, OpenCut>();
+  readonly #open = new Map<number, OpenReadSnapshot>();
 
   constructor(path: string) {
     this.#path = path;
   }
 
-  open(cut: number): OpenedCut {
+  open(readSnapshot: number): OpenedReadSnapshot {
     const db = new DatabaseSync(this.#path, { readOnly: true });
     try {
       db.exec('PRAGMA temp_store = MEMORY; BEGIN');
@@ -47,26 +47,30 @@ export class Cuts {
         schema: schemaOf(db),
         batches: reads.batches(reads.batchIds()).batches,
       };
-      this.#open.set(cut, { db, cursors: new Map(), closed: Promise.withResolvers() });
-      return { cut, ...facts };
+      this.#open.set(readSnapshot, { db, cursors: new Map(), closed: Promise.withResolvers() });
+      return { readSnapshot, ...facts };
     } catch (error) {
       db.close();
       throw error;
     }
   }
 
-  next(cut: number, since: string | undefined): readonly Row[] {
+  next(readSnapshot: number, since: string | undefined): readonly Row[] {
     return since === undefined
-      ? this.#nextPage(cut, 'all', (db) => db.prepare(ALL).iterate())
-      : this.#nextPage(cut, `since ${since}`, (db) => readChangedRows(db, since));
+      ? this.#nextPage(readSnapshot, 'all', (db) => db.prepare(ALL).iterate())
+      : this.#nextPage(readSnapshot, `since ${since}`, (db) => readChangedRows(db, since));
   }
 
-  nextOf(cut: number, table: TableName): readonly Row[] {
-    return this.#nextPage(cut, `table ${table}`, (db) => db.prepare(OF_TABLE).iterate(table));
+  nextOf(readSnapshot: number, table: TableName): readonly Row[] {
+    return this.#nextPage(readSnapshot, `table ${table}`, (db) => db.prepare(OF_TABLE).iterate(table));
   }
 
-  #nextPage(cut: number, query: string, start: (db: DatabaseSync) => Iterator<unknown>): readonly Row[] {
-    const { db, cursors } = this.#require(cut);
+  #nextPage(
+    readSnapshot: number,
+    query: string,
+    start: (db: DatabaseSync) => Iterator<unknown>,
+  ): readonly Row[] {
+    const { db, cursors } = this.#require(readSnapshot);
     const cursor = cursors.getOrInsertComputed(query, () => start(db));
     const page: Row[] = [];
     for (let bytes = 0; page.length < PAGE_ROWS && bytes < PAGE_BYTES; ) {
@@ -82,31 +86,31 @@ export class Cuts {
     return page;
   }
 
-  ledger(cut: number): readonly LedgerEntry[] {
-    const found: readonly object[] = this.#require(cut).db.prepare(allEntriesSql('ledger')).all();
+  ledger(readSnapshot: number): readonly LedgerEntry[] {
+    const found: readonly object[] = this.#require(readSnapshot).db.prepare(allEntriesSql('ledger')).all();
     return found as readonly LedgerEntry[];
   }
 
-  tallies(cut: number): readonly StoredTally[] {
-    const found: readonly object[] = this.#require(cut).db.prepare(talliesSql('tally')).all();
+  tallies(readSnapshot: number): readonly StoredTally[] {
+    const found: readonly object[] = this.#require(readSnapshot).db.prepare(talliesSql('tally')).all();
     return found as readonly StoredTally[];
   }
 
-  #require(cut: number): OpenCut {
-    const found = this.#open.get(cut);
+  #require(readSnapshot: number): OpenReadSnapshot {
+    const found = this.#open.get(readSnapshot);
     if (found === undefined) throw new StoreError('unavailable', 'the read of the database was cancelled');
     return found;
   }
 
-  close(cut: number): void {
-    const found = this.#open.get(cut);
-    this.#open.delete(cut);
+  close(readSnapshot: number): void {
+    const found = this.#open.get(readSnapshot);
+    this.#open.delete(readSnapshot);
     found?.db.close();
     found?.closed.resolve();
   }
 
   closeAll(): void {
-    for (const cut of this.#open.keys()) this.close(cut);
+    for (const readSnapshot of this.#open.keys()) this.close(readSnapshot);
   }
 
   get isAnyOpen(): boolean {

@@ -17,7 +17,7 @@ import {
 import { blockedErasure, eraseAll } from './erase.ts';
 import { diagnose } from './failures.ts';
 import type { Reply, Request, RequestOf, WorkerOptions } from './messages.ts';
-import { Cuts } from './read-snapshots.ts';
+import { ReadSnapshots } from './read-snapshots.ts';
 import { Reads } from './reads.ts';
 import { Sums } from './sums.ts';
 import { hasWal, rewriteWal } from './wal-recovery.ts';
@@ -44,7 +44,7 @@ const isWrite = (request: Request): request is Write =>
  * too, because it would keep that thread from emptying the WAL.
  */
 const waitsForLock = (request: Request): boolean =>
-  isWrite(request) || request.op === 'cut' || isLong(request);
+  isWrite(request) || request.op === 'readSnapshot' || isLong(request);
 
 /** The worker's request handler. After a fatal error, every request except `close` fails with that error. */
 export class Service {
@@ -54,7 +54,7 @@ export class Service {
   readonly #reads: Reads;
   readonly #sums: Sums;
   readonly #writes: Writes;
-  readonly #cuts: Cuts;
+  readonly #readSnapshots: ReadSnapshots;
   readonly #writeback: Writeback;
   readonly #longRequests = new TaskQueue();
   #failure: StoreError | undefined;
@@ -66,7 +66,7 @@ export class Service {
     this.#db = db;
     this.#path = options.path;
     this.#send = send;
-    this.#cuts = new Cuts(options.path);
+    this.#readSnapshots = new ReadSnapshots(options.path);
     this.#reads = new Reads(db);
     this.#sums = new Sums(db);
     this.#writes = new Writes(db, this.#reads, options.path, options.keepChanges);
@@ -83,7 +83,7 @@ export class Service {
     if (waiting !== undefined) for (const request of requests.filter(waitsForLock)) waiting.push(request);
     let from = 0;
     for (const [i, { op }] of batch.entries()) {
-      if (op !== 'cut' && i < batch.length - 1) continue;
+      if (op !== 'readSnapshot' && i < batch.length - 1) continue;
       this.#handle(batch.slice(from, i + 1));
       from = i + 1;
     }
@@ -133,18 +133,18 @@ export class Service {
         return this.#reads.changes(request.position, request.limit);
       case 'position':
         return this.#reads.meta('position');
-      case 'cut':
-        return this.#cuts.open(request.seq);
-      case 'readCut':
-        return this.#cuts.next(request.cut, request.since);
+      case 'readSnapshot':
+        return this.#readSnapshots.open(request.seq);
+      case 'queryReadSnapshot':
+        return this.#readSnapshots.next(request.readSnapshot, request.since);
       case 'readTable':
-        return this.#cuts.nextOf(request.cut, request.table);
+        return this.#readSnapshots.nextOf(request.readSnapshot, request.table);
       case 'readLedger':
-        return this.#cuts.ledger(request.cut);
+        return this.#readSnapshots.ledger(request.readSnapshot);
       case 'readTallies':
-        return this.#cuts.tallies(request.cut);
-      case 'closeCut':
-        return this.#closeCut(request.cut);
+        return this.#readSnapshots.tallies(request.readSnapshot);
+      case 'closeReadSnapshot':
+        return this.#closeReadSnapshot(request.readSnapshot);
       case 'batchIds':
         return this.#reads.batchIds();
       case 'batches':
@@ -154,7 +154,7 @@ export class Service {
 
   #long({ seq, op }: LongRequest): Promise<void> {
     // Close the read snapshots first, because an earlier erasure may be waiting for them.
-    if (op === 'close') this.#cuts.closeAll();
+    if (op === 'close') this.#readSnapshots.closeAll();
     return this.#longRequests.run(async () => {
       try {
         if (op === 'close') this.#send([{ seq, value: this.#close() }]);
@@ -178,12 +178,12 @@ export class Service {
   }
 
   async #eraseAll(): Promise<'erased'> {
-    await this.#awaitCuts();
+    await this.#awaitReadSnapshots();
     return this.#lendWriteLock(() => eraseAll(this.#path));
   }
 
-  #closeCut(cut: number): void {
-    this.#cuts.close(cut);
+  #closeReadSnapshot(readSnapshot: number): void {
+    this.#readSnapshots.close(readSnapshot);
     if (this.#isCheckpointDue || !this.#db.isOpen || countPendingPages(this.#db) <= LONG_PAGES) return;
     this.#isCheckpointDue = true;
     setAutomaticCheckpoints(this.#db, false);
@@ -195,7 +195,7 @@ export class Service {
   async #emptyWal(): Promise<boolean> {
     try {
       for (let blocked = 0; blocked < MAX_BLOCKED_STEPS; await sleep(STEP_PAUSE_MS)) {
-        await this.#awaitCuts();
+        await this.#awaitReadSnapshots();
         this.#isCheckpointDue = true;
         setAutomaticCheckpoints(this.#db, false);
         const isWalLong = countPendingPages(this.#db) > LONG_PAGES;
@@ -224,9 +224,9 @@ export class Service {
   }
 
   /** Resolves when no read snapshot is open, because snapshots keep old pages alive. */
-  async #awaitCuts(): Promise<void> {
-    do await this.#cuts.idle();
-    while (this.#cuts.isAnyOpen);
+  async #awaitReadSnapshots(): Promise<void> {
+    do await this.#readSnapshots.idle();
+    while (this.#readSnapshots.isAnyOpen);
     this.#requireUsable();
   }
 
@@ -272,7 +272,7 @@ export class Service {
     const { error, fatal } = diagnose(cause, this.#path);
     if (fatal) {
       this.#failure ??= error;
-      this.#cuts.closeAll();
+      this.#readSnapshots.closeAll();
     }
     return error;
   }

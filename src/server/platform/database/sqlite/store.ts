@@ -6,11 +6,11 @@ import { coalesceRuns } from '../../../../base/scheduling/coalesce-runs.ts';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
 import {
   KEEP_CHANGES,
+  type ReadSnapshot,
   type RowRef,
   type ScanOptions,
   type Store,
   type StoreChange,
-  type StoreCut,
   StoreError,
   type TableName,
 } from '../contract.ts';
@@ -159,15 +159,15 @@ export class SqliteStore implements Store {
     return this.#channel.call('eraseAll', {});
   }
 
-  async cut(): Promise<StoreCut & Pick<BatchPage, 'batches'>> {
-    const { cut, ...facts } = await this.#channel.call('cut', {});
+  async readSnapshot(): Promise<ReadSnapshot & Pick<BatchPage, 'batches'>> {
+    const { readSnapshot, ...facts } = await this.#channel.call('readSnapshot', {});
     return {
       ...facts,
-      next: (since) => this.#channel.call('readCut', { cut, since }),
-      nextOf: (table) => this.#channel.call('readTable', { cut, table }),
-      ledger: () => this.#channel.call('readLedger', { cut }),
-      tallies: () => this.#channel.call('readTallies', { cut }),
-      close: () => this.#channel.call('closeCut', { cut }),
+      next: (since) => this.#channel.call('queryReadSnapshot', { readSnapshot, since }),
+      nextOf: (table) => this.#channel.call('readTable', { readSnapshot, table }),
+      ledger: () => this.#channel.call('readLedger', { readSnapshot }),
+      tallies: () => this.#channel.call('readTallies', { readSnapshot }),
+      close: () => this.#channel.call('closeReadSnapshot', { readSnapshot }),
     };
   }
 
@@ -177,7 +177,9 @@ export class SqliteStore implements Store {
    */
   readonly verify = coalesceRuns(async () => {
     if (this.#closing) throw new StoreError('unavailable', 'the store is closed');
-    this.#checking = this.cut().then((cut) => this.#integrity.check().finally(() => cut.close()));
+    this.#checking = this.readSnapshot().then((readSnapshot) =>
+      this.#integrity.check().finally(() => readSnapshot.close()),
+    );
     await this.#checking.finally(() => {
       this.#checking = undefined;
     });

@@ -49,7 +49,7 @@ interface UnknownInputMember<Name> {
 type WithoutUnknown<Given, Wanted> = Given extends string
   ? Given
   : Given extends readonly (infer Item)[]
-    ? readonly WithoutUnknown<Item, Wanted extends readonly (infer WantedItem)[] ? WantedItem : never>[]
+    ? readonly WithoutUnknown<Item, Wanted extends readonly (infer DesiredItem)[] ? DesiredItem : never>[]
     : {
         [Member in keyof Given]: Member extends keyof Wanted
           ? WithoutUnknown<Given[Member], NonNullable<Wanted[Member]>>

@@ -52,7 +52,7 @@ export interface Description {
  * The operation's input MUST have no blobs and no secrets. Its `run` MUST call `commit`, with the rows of the
  * action or of its job, before any effect that could happen twice.
  */
-export interface Coverage<Input, Described extends Description = Description> {
+export interface ApprovalHooks<Input, Described extends Description = Description> {
   /** Returns true for input that needs no approval, such as a dry run. */
   isExempt?(input: Input): boolean;
   /**
@@ -72,7 +72,7 @@ export interface OperatorOperation<Name extends string = string, Input = unknown
   /** Carries the types of its JSON for api.ts, and never has a value. */
   readonly types?: { readonly input: Input; readonly output: Output };
   readonly declaration: Declaration;
-  readonly approval: (Coverage<JsonObject> & { readonly action: CoveredAction }) | 'none';
+  readonly approval: (ApprovalHooks<JsonObject> & { readonly action: CoveredAction }) | 'none';
 }
 
 interface OperationDefinition<
@@ -91,7 +91,7 @@ interface OperationDefinition<
 
 /** An operation has `approval` exactly if its declaration has an action. */
 type ApprovalOf<Declared, Input> = Declared extends { readonly action: infer Action extends CoveredAction }
-  ? { readonly approval: Coverage<Input, DescriptionOf<Action, Input>> }
+  ? { readonly approval: ApprovalHooks<Input, DescriptionOf<Action, Input>> }
   : { readonly approval?: never };
 
 /** A single-account operation must describe its account, unless its input already names it. */
@@ -124,7 +124,7 @@ export function unlistedOperation<
 >(
   declaration: Declaration,
   row: OperationDefinition<Name, Input, Output>,
-  coverage?: Coverage<never>,
+  coverage?: ApprovalHooks<never>,
 ): NoInfer<OperatorOperation<Name, ValueOf<Input, string>, ValueOf<Output, string>>> {
   const { name, input, output, readOnly } = row;
   const { action } = declaration;
@@ -137,7 +137,7 @@ export function unlistedOperation<
     approval:
       action === undefined
         ? 'none'
-        : { ...(assertDefined(coverage, 'coverage') as Coverage<JsonObject>), action },
+        : { ...(assertDefined(coverage, 'coverage') as ApprovalHooks<JsonObject>), action },
     resolve: (_, { account }) => ({
       resolved: null,
       targets: [{ action: `${OPERATOR_SERVICE}:${name}`, resource: '*', account }],

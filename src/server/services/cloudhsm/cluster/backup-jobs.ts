@@ -38,7 +38,7 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
   if (stored?.value.state !== 'CREATE_IN_PROGRESS') return;
   if (stored.value.source !== undefined) return copyFiles(stored, stored.value.source, parts);
   const cluster = (await parts.clusters.get(timer, stored.value.clusterId))?.value;
-  if (cluster === undefined || cluster.hsms.length === 0) return giveUp(stored, parts);
+  if (cluster === undefined || cluster.hsms.length === 0) return cancelBackup(stored, parts);
   const sources = sourcesOf(cluster, leaving, parts);
   const listed = remoteCopiesOf(stored.value);
   const unlisted = [...sources.keys()]
@@ -118,7 +118,7 @@ function sourcesOf(
 }
 
 /** Marks the backup as deleted, because no HSM is left to create it from. */
-async function giveUp(stored: StoredBackup, parts: CloudHsm): Promise<void> {
+async function cancelBackup(stored: StoredBackup, parts: CloudHsm): Promise<void> {
   const deletion = parts.clock.now();
   await parts.events.commit(
     putBackup(stored, { state: 'DELETED', deletion }),
@@ -130,14 +130,14 @@ async function giveUp(stored: StoredBackup, parts: CloudHsm): Promise<void> {
 export async function destroyBackup(timer: BackupTimer, now: number, parts: CloudHsm): Promise<void> {
   const stored = await parts.backups.get(timer, timer.backupId);
   if (stored?.value.state !== 'PENDING_DELETION' || (stored.value.deletion ?? now + 1) > now) return;
-  await condemn(stored, now, parts);
+  await beginErasure(stored, now, parts);
 }
 
 /**
  * Marks the backup as being erased, and then erases it. Because the mark is committed first, a concurrent
  * call that would keep the backup either wins or is refused.
  */
-async function condemn(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
+async function beginErasure(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
   await parts.rows.commit(putBackup(stored, { state: 'PENDING_DELETION', deletion: now, isErasing: true }));
   const condemned = await parts.backups.get(stored.value, stored.value.id);
   await erase(assertDefined(condemned, 'backup'), now, parts);
@@ -233,7 +233,7 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
   const deadline = performance.now() + EXPIRY_TURN_MS;
   for (const stored of [...interrupted, ...expired]) {
     if (performance.now() > deadline) return parts.rows.commit(parts.timers.expireBackups(timer, now));
-    await condemn(stored, now, parts);
+    await beginErasure(stored, now, parts);
   }
   await removeOldRecords(withoutEvidence(backups), now, parts);
 }

@@ -15,7 +15,7 @@ import { withoutHsm } from './jobs.ts';
 /**
  * Returns the change that marks the chosen HSMs as lost. They may include deleted HSMs that await erasure.
  */
-export function giveUpHsms(
+export function markHsmsLost(
   stored: StoredCluster,
   isChosen: (hsm: HsmRecord) => boolean,
   now: number,
@@ -41,5 +41,5 @@ export function giveUpHsms(
 }
 
 /** Returns the advice for an HSM that cannot be deleted in the usual way. */
-export const giveUpAdvice = ({ id }: HsmRecord): string =>
+export const markLostAdvice = ({ id }: HsmRecord): string =>
   `If it is permanently lost: lockholm hsm mark-lost ${id}`;

@@ -24,7 +24,7 @@ import { clusterArn } from '../ids.ts';
 import { followRenewal } from './certificates.ts';
 import { activatedKeys, isSuccession, reportedKeys } from './cluster-keys.ts';
 import { createBackupWithJob, scheduleFirstBackup } from './new-backup.ts';
-import { forgetKeeper, strengthenQuorum, weakenQuorum } from './quorum.ts';
+import { forgetHolder, strengthenQuorum, weakenQuorum } from './quorum.ts';
 import { tamperingOf } from './tampering.ts';
 
 export interface Progress {
@@ -35,11 +35,15 @@ export interface Progress {
 /**
  * Returns the next update with its audit event, or undefined if the row is up to date.
  *
- * `isRationed` means that the account has reached its rate limit for such updates. Then the function returns
- * only updates without which the row would look safer than the cluster is. An HSM cannot trigger those
- * repeatedly, because the updates that undo them are rate-limited.
+ * `isRateLimited` means that the account has reached its rate limit for such updates. Then the function
+ * returns only updates without which the row would look safer than the cluster is. An HSM cannot trigger
+ * those repeatedly, because the updates that undo them are rate-limited.
  */
-export function progressOf(stored: StoredCluster, parts: CloudHsm, isRationed = false): Progress | undefined {
+export function progressOf(
+  stored: StoredCluster,
+  parts: CloudHsm,
+  isRateLimited = false,
+): Progress | undefined {
   const { value: cluster } = stored;
   for (const { id, names } of machinesOf(cluster)) {
     const name = parts.host.find({ account: cluster.account, machine: id })?.machine;
@@ -51,9 +55,9 @@ export function progressOf(stored: StoredCluster, parts: CloudHsm, isRationed = 
     const status = parts.host.status(hsm.id);
     if (status === undefined || !status.running) continue;
     const step =
-      tamperingStep(stored, hsm, parts, isRationed) ??
+      tamperingStep(stored, hsm, parts, isRateLimited) ??
       exposureStep(stored, hsm, status, parts) ??
-      (isRationed ? undefined : stepOf(stored, hsm, status, parts));
+      (isRateLimited ? undefined : stepOf(stored, hsm, status, parts));
     if (step !== undefined) return step;
   }
   return undefined;
@@ -67,10 +71,10 @@ function tamperingStep(
   stored: StoredCluster,
   hsm: HsmRecord,
   { host }: CloudHsm,
-  isRationed: boolean,
+  isRateLimited: boolean,
 ): Progress | undefined {
   const tampering = tamperingOf(hsm, host);
-  if (tampering === (hsm.tampering ?? null) || (tampering === null && isRationed)) return undefined;
+  if (tampering === (hsm.tampering ?? null) || (tampering === null && isRateLimited)) return undefined;
   const event = eventOf(stored.value, tampering === null ? 'UpdateCluster' : 'HsmTampered', hsm.id);
   const additionalEventData = {
     ...event.additionalEventData,
@@ -90,7 +94,7 @@ function exposureStep(
   if (host.state(hsm.id) !== 'active') return undefined;
   const event = eventOf(stored.value, 'UpdateCluster', hsm.id);
   if (modes[status.mode] === 'unattended' && stored.value.start !== 'unattended')
-    return { change: putCluster(stored, { start: 'unattended', ...forgetKeeper(stored.value) }), event };
+    return { change: putCluster(stored, { start: 'unattended', ...forgetHolder(stored.value) }), event };
   const weaker = weakenQuorum(stored.value, host);
   if (weaker !== undefined) return { change: putCluster(stored, weaker), event };
   if ((hsm.lockedSince ?? null) === null) return undefined;
@@ -141,8 +145,8 @@ function stepOf(
     const backup = cluster.quorum ? {} : createBackupWithJob(cluster, parts.clock.now(), parts);
     return change('UpdateCluster', stronger, backup);
   }
-  const areAllAttended = state === 'active' && active.every(({ mode }) => modes[mode] === 'attended');
-  if (areAllAttended && cluster.start !== 'attended')
+  const allUnlockManually = state === 'active' && active.every(({ mode }) => modes[mode] === 'attended');
+  if (allUnlockManually && cluster.start !== 'attended')
     return change('UpdateCluster', { start: 'attended', wasUnattended: true });
   if (state === 'locked' && (hsm.lockedSince ?? null) === null) {
     const lockedSince = parts.clock.now();
@@ -160,7 +164,7 @@ function stepOf(
       hsms,
       ...(hsm.beginning === 'restore' && clusterKeys.length > 0 && { clusterKeys }),
       // A backup may bring back an earlier unlock code.
-      ...(hsm.beginning === 'restore' && forgetKeeper(cluster)),
+      ...(hsm.beginning === 'restore' && forgetHolder(cluster)),
       ...(daily !== undefined && { nextBackup: daily.due }),
     },
     createBackupWithJob(cluster, now, parts),

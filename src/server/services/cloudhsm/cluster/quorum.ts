@@ -53,7 +53,7 @@ export function strengthenQuorum(
 }
 
 /** Returns the change that drops the declaration that only a designated holder has the unlock code. */
-export function forgetKeeper({ quorum }: ClusterRecord): { readonly quorum?: ClusterQuorum } {
+export function forgetHolder({ quorum }: ClusterRecord): { readonly quorum?: ClusterQuorum } {
   if (!quorum) return {};
   const { keeperSince: _, ...rest } = quorum;
   return { quorum: rest };

@@ -29,7 +29,7 @@ export type ClusterLog = Pick<Log, 'warn' | 'error'>;
 
 const RETRY_MS = 1000;
 /** The rate limit for commits and log entries, because a tenant's machine can change its reports at will. */
-const RATION = { burst: 200, perSecond: 1 / 60 };
+const RATE_LIMIT = { burst: 200, perSecond: 1 / 60 };
 /**
  * The name prefixes of tasks that cover many clusters. An account id may follow the prefix. A task for one
  * cluster is named by the cluster's row id.
@@ -65,7 +65,7 @@ export class Reconciler {
   readonly #tampered = new Map<string, readonly string[]>();
   readonly #auditHeads = new AuditHeads();
   /** The rate limiters, keyed by account for commits, and by event and task for log entries. */
-  readonly #rations = new Map<string, TokenBucket>();
+  readonly #rateLimits = new Map<string, TokenBucket>();
   #term: Term | undefined;
   #stopped = false;
 
@@ -146,7 +146,7 @@ export class Reconciler {
     try {
       while (!this.#stopped && this.#wanted.delete(task)) await this.#perform(task);
     } catch (error) {
-      if (!isTemporary(error)) this.#logRationed('warn', 'cluster-not-followed', task, { error });
+      if (!isTemporary(error)) this.#logRateLimited('warn', 'cluster-not-followed', task, { error });
       this.#retries.set(task, setTimeout(() => this.#schedule(task), RETRY_MS).unref());
     }
     this.#running.delete(task);
@@ -234,22 +234,22 @@ export class Reconciler {
   async #updateRow(stored: StoredCluster): Promise<boolean> {
     const { value: cluster } = stored;
     const hasTenantMachine = cluster.hsms.some((hsm) => isTenantMachine(locationOf(cluster, hsm).machine));
-    const ration = hasTenantMachine ? this.#rationOf(cluster.account) : undefined;
-    const isRationed = ration !== undefined && ration.waitMs(performance.now()) > 0;
-    const progress = progressOf(stored, this.#parts, isRationed);
+    const rateLimit = hasTenantMachine ? this.#rateLimitOf(cluster.account) : undefined;
+    const isRateLimited = rateLimit !== undefined && rateLimit.waitMs(performance.now()) > 0;
+    const progress = progressOf(stored, this.#parts, isRateLimited);
     if (progress === undefined) return false;
     await this.#parts.events.commit(progress.change, progress.event);
-    ration?.spend(1, performance.now());
+    rateLimit?.spend(1, performance.now());
     return true;
   }
 
-  #logRationed(level: keyof ClusterLog, event: string, task: string, facts: object): void {
-    if (this.#rationOf(`${event} ${task}`).take(performance.now()))
+  #logRateLimited(level: keyof ClusterLog, event: string, task: string, facts: object): void {
+    if (this.#rateLimitOf(`${event} ${task}`).take(performance.now()))
       this.#log[level](event, { cluster: task, ...facts });
   }
 
-  #rationOf(key: string): TokenBucket {
-    return this.#rations.getOrInsertComputed(key, () => new TokenBucket(RATION));
+  #rateLimitOf(key: string): TokenBucket {
+    return this.#rateLimits.getOrInsertComputed(key, () => new TokenBucket(RATE_LIMIT));
   }
 
   /** Logs tampering and tracks it in memory. No commit is needed, so a full disk cannot hide tampering. */
@@ -258,7 +258,7 @@ export class Reconciler {
     const found = value.hsms.filter((hsm) => tamperingOf(hsm, host) !== null);
     for (const hsm of found)
       if (!this.#tampered.get(id)?.includes(hsm.id))
-        this.#logRationed('error', 'hsm-tampered', id, { hsm: hsm.id, tampering: tamperingOf(hsm, host) });
+        this.#logRateLimited('error', 'hsm-tampered', id, { hsm: hsm.id, tampering: tamperingOf(hsm, host) });
     if (found.length === 0) this.#tampered.delete(id);
     else
       this.#tampered.set(

@@ -13,18 +13,18 @@ import { type ClusterRecord, locationOf } from '../cluster.ts';
 import { isTenantMachine } from '../machines/machine.ts';
 import { recordExportsForReport } from './exports.ts';
 
-const PATIENCE_MS = 3000;
+const TIMEOUT_MS = 3000;
 
 /** Reads the key exports of clusters for custody reports, and remembers which clusters are slow. */
 export class ReportReadings {
   readonly #parts: CloudHsm;
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   /** The ids of the clusters whose last reading was late, and whether one is under way. */
   readonly #slow = new Map<string, 'reading' | 'idle'>();
 
-  constructor(parts: CloudHsm, patienceMs = PATIENCE_MS) {
+  constructor(parts: CloudHsm, timeoutMs = TIMEOUT_MS) {
     this.#parts = parts;
-    this.#patienceMs = patienceMs;
+    this.#timeoutMs = timeoutMs;
   }
 
   /** Returns whether all exports of the cluster up to now are recorded. */
@@ -46,7 +46,7 @@ export class ReportReadings {
       if (isLate) this.#slow.set(cluster.id, 'idle');
       else this.#slow.delete(cluster.id);
     });
-    const isComplete = await Promise.race([reading, delay(this.#patienceMs, undefined, { ref: false })]);
+    const isComplete = await Promise.race([reading, delay(this.#timeoutMs, undefined, { ref: false })]);
     if (isComplete !== undefined) return isComplete;
     isLate = true;
     this.#slow.set(cluster.id, 'reading');

@@ -18,10 +18,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../../../../base/clock.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { MIB } from '../../../../base/lru-cache.ts';
-import { SERVER } from '../../../../base/scheduling/party.ts';
+import { SERVER_PARTY } from '../../../../base/scheduling/party.ts';
 import { TokenBucket } from '../../../../base/scheduling/token-bucket.ts';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
-import { PART } from '../../../../keys/hsm-host/backup-files.ts';
+import { BACKUP_PART_SIZE } from '../../../../keys/hsm-host/backup-files.ts';
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import { changesOf } from '../cluster/changes.ts';
 import { type ClusterRecord, locationOf } from '../cluster.ts';
@@ -36,7 +36,7 @@ import {
 import type { SpareImages } from './spare-images.ts';
 
 /** The rate limit in bytes: about 1 GiB per account and day. Every image stays in the repository for days. */
-const RATION = { burst: 128 * MIB, perSecond: 12 * 1024 };
+const RATE_LIMIT = { burst: 128 * MIB, perSecond: 12 * 1024 };
 /**
  * The minimum cost of an attempt, in bytes. Even a failed or empty attempt pays it, because it causes a
  * recovery point.
@@ -76,7 +76,7 @@ export class RemoteImages {
   /** The number of keys that the HSMs had reported when the last image was requested. */
   readonly #reportedKeys = new Map<string, number>();
   /** Keyed by account. */
-  readonly #rations = new Map<string, TokenBucket>();
+  readonly #rateLimits = new Map<string, TokenBucket>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -182,13 +182,13 @@ export class RemoteImages {
     if (isCurrent) this.#failures.delete(id);
     const now = performance.now();
     if (isCurrent || sources.length === 0 || now < (this.#failures.get(id)?.at ?? 0) + RETRY_MS) return;
-    const ration = this.#rations.getOrInsertComputed(account, () => new TokenBucket(RATION));
-    if (ration.waitMs(now) > 0) {
+    const rateLimit = this.#rateLimits.getOrInsertComputed(account, () => new TokenBucket(RATE_LIMIT));
+    if (rateLimit.waitMs(now) > 0) {
       this.#failures.set(id, { message: TOO_MANY, at: now });
       return;
     }
     this.#fetching.add(id);
-    void this.#fetchFromAny(id, sources, changes, ration).then(() => {
+    void this.#fetchFromAny(id, sources, changes, rateLimit).then(() => {
       this.#fetching.delete(id);
       // A change may have been reported in the meantime.
       this.refresh(cluster);
@@ -207,7 +207,9 @@ export class RemoteImages {
     const isObsolete = state !== 'ACTIVE' || (this.repository === undefined && !isOnlySource);
     const image = isObsolete ? undefined : this.newestOf(cluster.id);
     if (isObsolete || image !== undefined)
-      void this.spares?.update(cluster.id, image, (each) => this.read(SERVER, each, 0, each.content.size));
+      void this.spares?.update(cluster.id, image, (each) =>
+        this.read(SERVER_PARTY, each, 0, each.content.size),
+      );
   }
 
   /** Returns the number of keys that all of these HSMs had at their last reports. */
@@ -230,13 +232,13 @@ export class RemoteImages {
     clusterId: string,
     sources: readonly Source[],
     changes: Readonly<Record<string, number>>,
-    ration: TokenBucket,
+    rateLimit: TokenBucket,
   ): Promise<void> {
     const keys = this.#keysIn(sources);
     for (const { hsmId, remote } of sources) {
       const created = this.#parts.clock.now();
       try {
-        const { bytes, content } = await this.#fetch(hsmId, ration);
+        const { bytes, content } = await this.#fetch(hsmId, rateLimit);
         const image = {
           clusterId,
           backupId: newId('backup'),
@@ -252,21 +254,21 @@ export class RemoteImages {
         const message = error instanceof HsmError ? error.message.slice(0, 200) : 'an internal error';
         this.#failures.set(clusterId, { message, at: performance.now() });
       } finally {
-        ration.spend(MIN_COST, performance.now());
+        rateLimit.spend(MIN_COST, performance.now());
       }
     }
   }
 
-  async #fetch(hsmId: string, ration: TokenBucket) {
+  async #fetch(hsmId: string, rateLimit: TokenBucket) {
     const { host } = this.#parts;
     const { size, keys, hostOpens, sha256: stated } = await host.call('makeImage', { hsmId });
     const sha256 = Buffer.from(stated).toString('hex');
     // The account's other clusters may have used up the rate limit while this machine took its time to
     // answer.
-    if (ration.waitMs(performance.now()) > 0) throw new HsmError('busy', TOO_MANY);
-    ration.spend(size, performance.now());
+    if (rateLimit.waitMs(performance.now()) > 0) throw new HsmError('busy', TOO_MANY);
+    rateLimit.spend(size, performance.now());
     const bytes = Buffer.alloc(size);
-    for (let offset = 0; offset < size; offset += PART) {
+    for (let offset = 0; offset < size; offset += BACKUP_PART_SIZE) {
       const { part } = await host.call('readImage', { hsmId, offset });
       Buffer.from(part).copy(bytes, offset);
     }

@@ -14,8 +14,8 @@ import { settingTable } from '../../../platform/database/table.ts';
 import type { Platform } from '../../../platform/service/platform.ts';
 import {
   bindingOf,
-  GIVEN_UP_HOSTS,
   isAllowedAddress,
+  LOST_HOSTS,
   notAllowed,
   type TenantMachine,
   tenantMachineTable,
@@ -73,8 +73,8 @@ export class MachineConnections {
           this.#put(id, value, isAllowedAddress(value.host, allowList));
         }
         for (const id of gone) this.#remove(id);
-        for await (const { id } of scanAllPastDamage(rows, settingTable, GIVEN_UP_HOSTS))
-          hsmHost.givenUp.add(id.slice(GIVEN_UP_HOSTS.length));
+        for await (const { id } of scanAllPastDamage(rows, settingTable, LOST_HOSTS))
+          hsmHost.givenUp.add(id.slice(LOST_HOSTS.length));
         if (!isComplete) this.#applied = undefined;
         else if (prefix === '') this.#applied = allowList;
       } catch (error) {

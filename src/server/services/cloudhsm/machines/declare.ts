@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { accessDenied, ServiceError, validationError } from '../../../../base/errors.ts';
-import { OWN_HARDWARE, parseLaw, unknownLaw } from '../../../../custody/jurisdictions.ts';
+import { OWN_HARDWARE, parseJurisdiction, unknownJurisdiction } from '../../../../custody/jurisdictions.ts';
 import { operationsOf } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import { type MachineProvider, tenantMachineTable } from './machine.ts';
@@ -43,7 +43,7 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
     const { host, providers: before = [] } = stored.value;
     const declared = {
       name,
-      laws: [...new Set(Laws.map(lawOf))],
+      laws: [...new Set(Laws.map(jurisdictionOf))],
       host,
       by: call.caller.arn,
       time: call.time,
@@ -60,9 +60,9 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
   },
 });
 
-function lawOf(text: string) {
-  const law = parseLaw(text);
-  if (law === undefined) throw validationError(`${unknownLaw(text)}.`);
+function jurisdictionOf(text: string) {
+  const law = parseJurisdiction(text);
+  if (law === undefined) throw validationError(`${unknownJurisdiction(text)}.`);
   return law;
 }
 

@@ -49,9 +49,9 @@ export interface TenantMachine {
  * The id prefix, before a machine id, of the rows in the table `setting` that mark an operator's host as
  * lost.
  */
-export const GIVEN_UP_HOSTS = 'hsm-host-given-up/';
+export const LOST_HOSTS = 'hsm-host-given-up/';
 /** `time` is in milliseconds since the epoch. Rows of 0.4.0 lack it. */
-export const givenUpHostTable = settingTable.as<{ readonly time?: number }>();
+export const lostHostTable = settingTable.as<{ readonly time?: number }>();
 
 export interface MachineProvider {
   /** A company's name, or `OWN_HARDWARE` (custody/jurisdictions.ts) if the account owns the machine. */

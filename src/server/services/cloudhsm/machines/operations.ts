@@ -15,7 +15,7 @@ import { joinChanges, settingTable } from '../../../platform/database/table.ts';
 import { operationsOf } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { giveUpHsms } from '../cluster/mark-lost.ts';
+import { markHsmsLost } from '../cluster/mark-lost.ts';
 import { type ClusterRecord, clusterTable, type HsmRecord, membersOf } from '../cluster.ts';
 import { hsmLimitTable } from '../clusters.ts';
 import type { ClusterBackups } from '../operator/cluster-backups.ts';
@@ -194,7 +194,7 @@ export const giveUpHsmMachine = operation('GiveUpHsmMachine', {
           `The machine has ${hsm.id} of ${clusterId} in ${region}. Mark its HSMs as lost first.`,
         );
       // An HSM that was deleted earlier would be erased if the machine came back.
-      if (lost?.some(isThere)) changes.push(giveUpHsms(cluster, isThere, call.time, cloudHsm));
+      if (lost?.some(isThere)) changes.push(markHsmsLost(cluster, isThere, call.time, cloudHsm));
     }
     await call.commit(joinChanges(changes));
     await cloudHsm.machines.load(stored.id);

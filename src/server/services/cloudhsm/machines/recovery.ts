@@ -7,7 +7,7 @@ import type * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { headerOfBackup } from '../../../../keys/hsm/client/backup-header.ts';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
-import { PART } from '../../../../keys/hsm-host/backup-files.ts';
+import { BACKUP_PART_SIZE } from '../../../../keys/hsm-host/backup-files.ts';
 import type { Location } from '../../../../keys/hsm-host/hosts.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -16,7 +16,7 @@ import { existing, noResource } from '../../../platform/service/resolvers.ts';
 import { backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
 import { requireBackup, requireReady } from '../backups.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { giveUpHsms } from '../cluster/mark-lost.ts';
+import { markHsmsLost } from '../cluster/mark-lost.ts';
 import { type ClusterRecord, type HsmRecord, putCluster, type StoredCluster } from '../cluster.ts';
 import { requireCluster } from '../clusters.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
@@ -70,7 +70,7 @@ export const giveUpHsm = operation('GiveUpHsm', {
     await call.commit(
       isErased
         ? eraseWithoutBackup(stored, hsm, call.time, parts)
-        : giveUpHsms(stored, ({ id }) => id === HsmId, call.time, parts),
+        : markHsmsLost(stored, ({ id }) => id === HsmId, call.time, parts),
     );
     parts.reconcile(stored.id);
   },
@@ -230,8 +230,8 @@ async function sendImage(image: StoredImage, location: Location, { host, images 
     content: { size },
   } = image;
   const whole = await readImage(location.account, image, 0, size, images);
-  for (let offset = 0; offset < size; offset += PART) {
-    const part = whole.subarray(offset, offset + PART);
+  for (let offset = 0; offset < size; offset += BACKUP_PART_SIZE) {
+    const part = whole.subarray(offset, offset + BACKUP_PART_SIZE);
     await host.callAt(location, 'writeBackup', { backupId, size, offset, part }).catch(explainRefusal);
   }
 }

@@ -7,7 +7,7 @@ import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import type { RegisteredMachine } from '../../../platform/machines/register.ts';
 import { type ClusterRecord, clusterTable, locationOf, machinesOf } from '../cluster.ts';
-import { GIVEN_UP_HOSTS, givenUpHostTable, isTenantMachine, tenantMachineTable } from './machine.ts';
+import { isTenantMachine, LOST_HOSTS, lostHostTable, tenantMachineTable } from './machine.ts';
 
 export interface RegisteredHsmMachine extends RegisteredMachine {
   /** The number of HSMs that clusters have there now. */
@@ -41,11 +41,11 @@ export function machinesOfClusters(clusters: readonly ClusterRecord[]): readonly
 
 /** Returns the operator's hosts that have had an HSM. Rejects with RowError if a row is damaged. */
 export async function registeredHsmHosts(rows: Rows): Promise<readonly RegisteredHsmMachine[]> {
-  const givenUp = await Array.fromAsync(scanAll(rows, givenUpHostTable, GIVEN_UP_HOSTS));
+  const givenUp = await Array.fromAsync(scanAll(rows, lostHostTable, LOST_HOSTS));
   return (await readClusterMachines(rows))
     .filter(({ kind }) => kind === 'hsm-host')
     .map((machine) => {
-      const row = givenUp.find(({ id }) => id === GIVEN_UP_HOSTS + machine.id);
+      const row = givenUp.find(({ id }) => id === LOST_HOSTS + machine.id);
       return row ? { ...machine, end: { how: 'given-up', time: row.value.time ?? null } } : machine;
     });
 }

@@ -4,7 +4,7 @@ import { existing } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { operation } from '../cloudhsm.ts';
 import { hasUsableHsm } from '../cluster/describe.ts';
-import { giveUpAdvice } from '../cluster/mark-lost.ts';
+import { markLostAdvice } from '../cluster/mark-lost.ts';
 import { createBackupRow } from '../cluster/new-backup.ts';
 import { type ClusterRecord, type HsmRecord, putHsm } from '../cluster.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
@@ -21,9 +21,9 @@ export const deleteHsm = operation('DeleteHsm', {
     const hsm = namedBy(input, cluster.value.hsms);
     const { account, region, id } = cluster.value;
     if (hsm.state === 'DELETE_IN_PROGRESS')
-      throw invalidRequest(`The HSM ${hsm.id} is being deleted. ${giveUpAdvice(hsm)}`);
+      throw invalidRequest(`The HSM ${hsm.id} is being deleted. ${markLostAdvice(hsm)}`);
     if (cluster.value.state === 'INITIALIZE_IN_PROGRESS')
-      throw invalidRequest(`The cluster ${id} is being initialized. ${giveUpAdvice(hsm)}`);
+      throw invalidRequest(`The cluster ${id} is being initialized. ${markLostAdvice(hsm)}`);
     const saved = requireDeletable(cluster.value, hsm, parts);
     const last = saved === 'needs-backup' ? createBackupRow(cluster.value, call.time) : undefined;
     const lastBackup = last && { lastBackup: last.backup.id };
@@ -64,7 +64,7 @@ function requireDeletable(
   // one.
   const isServed = hasUsableHsm(cluster, host);
   const problem = isServed ? undefined : machineProblem(cluster, hsm, host);
-  if (problem !== undefined) throw invalidRequest(`${problem.replace(/\.?$/, '.')} ${giveUpAdvice(hsm)}`);
+  if (problem !== undefined) throw invalidRequest(`${problem.replace(/\.?$/, '.')} ${markLostAdvice(hsm)}`);
   // If the cluster or the HSM never became active, no user keys can be lost.
   if (cluster.state !== 'ACTIVE' || hsm.state !== 'ACTIVE') return 'is-saved';
   if (isServed) return 'needs-backup';

@@ -6,15 +6,15 @@ import { rootArn } from '../../../../base/ids.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { giveUpHsms } from '../cluster/mark-lost.ts';
+import { markHsmsLost } from '../cluster/mark-lost.ts';
 import { type ClusterRecord, type HsmRecord, locationOf, machinesOf } from '../cluster.ts';
 import type { MachineConnections } from '../machines/connections.ts';
-import { GIVEN_UP_HOSTS, givenUpHostTable, isTenantMachine } from '../machines/machine.ts';
+import { isTenantMachine, LOST_HOSTS, lostHostTable } from '../machines/machine.ts';
 
 type Parts = CloudHsm & { readonly machines: MachineConnections };
 
 /** Marks an unreachable host from the configuration as lost, with the HSMs of all accounts on it. */
-export const giveUpHsmHost = (parts: Parts) =>
+export const markHsmHostLost = (parts: Parts) =>
   operatorOperation({
     name: 'GiveUpHsmHost',
     input: structure(
@@ -42,8 +42,8 @@ export const giveUpHsmHost = (parts: Parts) =>
       const refusals = machines.filter((id) => !parts.host.givenUp.has(id));
       await call.commit(
         joinChanges(
-          refusals.map((id) => givenUpHostTable.insert(GIVEN_UP_HOSTS + id, { time: call.time })),
-          clusters.map((stored) => giveUpHsms(stored, isThere(stored.value), call.time, parts)),
+          refusals.map((id) => lostHostTable.insert(LOST_HOSTS + id, { time: call.time })),
+          clusters.map((stored) => markHsmsLost(stored, isThere(stored.value), call.time, parts)),
         ),
       );
       await parts.machines.load();

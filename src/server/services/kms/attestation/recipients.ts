@@ -19,7 +19,7 @@ export interface Recipient {
   readonly document: AttestationDocument;
 }
 
-type Asking = Pick<Call, 'time' | 'account'>;
+type CallContext = Pick<Call, 'time' | 'account'>;
 
 /** The limit of concurrent verifications, each of which takes several milliseconds of processor time. */
 const VERIFIED_AT_ONCE = 2;
@@ -45,7 +45,7 @@ export class Recipients {
    * Verifies the attestation document and returns the recipient. Rejects with ValidationException unless the
    * document is valid under a trusted root at the time of the call.
    */
-  verify(info: RecipientInfo, call: Asking): Promise<Recipient> {
+  verify(info: RecipientInfo, call: CallContext): Promise<Recipient> {
     const known = this.#known.get(info);
     if (known !== undefined) return known;
     const verifying = this.#queue.run(call.account, () => this.#verify(info, call.time));
@@ -54,7 +54,7 @@ export class Recipients {
   }
 
   /** Returns the value of `kms:RecipientAttestation:...` in hexadecimal. `key` is in lower case. */
-  async measurement(info: RecipientInfo, key: string, call: Asking): Promise<ConditionValues> {
+  async measurement(info: RecipientInfo, key: string, call: CallContext): Promise<ConditionValues> {
     const { document } = await this.verify(info, call);
     const name = key.slice(PREFIX.length);
     const prefix = document.platform === 'enclave' ? 'pcr' : 'nitrotpmpcr';

@@ -17,7 +17,7 @@ import { hideDecryptionCause, throwDryRunSucceeded } from '../rules/key-use.ts';
 
 const destinationRule: KeyRule = { action: 'kms:ReEncryptTo', usage: 'ENCRYPT_DECRYPT', state: 'enabled' };
 
-interface Both {
+interface ReEncryptKeys {
   readonly source: CiphertextSource;
   readonly destination: FoundKey;
 }
@@ -27,7 +27,7 @@ interface Both {
  * passes through the API process only if the keys are in different backends, in different CloudHSM key
  * stores, or in external key stores. Source: KMS API reference, "ReEncrypt".
  */
-export const reEncrypt = custom<'ReEncrypt', Both>('ReEncrypt', {
+export const reEncrypt = custom<'ReEncrypt', ReEncryptKeys>('ReEncrypt', {
   action: 'kms:ReEncryptFrom',
   readOnly: true,
   audit: [

@@ -15,7 +15,7 @@ import { encodeNewContext } from './key-use.ts';
 
 const SYMMETRIC = 'SYMMETRIC_DEFAULT';
 
-interface Wanted {
+interface EncryptionParameters {
   readonly algorithm: EncryptionAlgorithmSpec;
   readonly context: EncryptionContext | undefined;
 }
@@ -23,7 +23,7 @@ interface Wanted {
 /**
  * Builds the backend request for a new ciphertext. Throws ValidationException if the context is not allowed.
  */
-export function encryptionRequest({ algorithm, context }: Wanted): EncryptionRequest {
+export function encryptionRequest({ algorithm, context }: EncryptionParameters): EncryptionRequest {
   if (algorithm === SYMMETRIC) return { use: 'encrypt', context: encodeNewContext(context) };
   requireNoContext(context);
   return { use: 'rsaEncrypt', algorithm };
@@ -34,7 +34,7 @@ export function encryptionRequest({ algorithm, context }: Wanted): EncryptionReq
  * context.
  */
 export function decryptionRequest(
-  { algorithm, context }: Wanted,
+  { algorithm, context }: EncryptionParameters,
   ciphertext: Uint8Array,
   check: boolean,
 ): DecryptionRequest {

@@ -4,13 +4,13 @@ import { messageSize } from '../../../../base/aws/signing-algorithms.ts';
 import { validationError } from '../errors.ts';
 import type { KeyRecord } from '../key.ts';
 
-type Asked = Pick<SignRequest, 'Message' | 'MessageType' | 'SigningAlgorithm'>;
+type SigningParameters = Pick<SignRequest, 'Message' | 'MessageType' | 'SigningAlgorithm'>;
 
 /**
  * Returns the engine's input, or throws ValidationException. The caller has checked that the key has the
  * algorithm.
  */
-export function signingInput({ keySpec }: KeyRecord, asked: Asked) {
+export function signingInput({ keySpec }: KeyRecord, asked: SigningParameters) {
   const { Message: message, MessageType: type = 'RAW', SigningAlgorithm: algorithm } = asked;
   const size = messageSize(algorithm, type);
   if (size === undefined) {

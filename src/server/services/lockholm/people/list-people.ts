@@ -11,7 +11,7 @@ import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { getPastDamage } from '../../../platform/database/scan-all.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import { operation } from '../operation.ts';
-import { findLastingKeys } from './long-term-keys.ts';
+import { findLongTermKeys } from './long-term-keys.ts';
 
 const PAGE = 500;
 
@@ -42,7 +42,7 @@ export const listPeople = operation('ListPeople', {
 
 /** Returns a page of the people from whom keys of the account derive. */
 async function creatorsIn(rows: Rows, account: AccountId, after = '') {
-  const { keys } = await findLastingKeys(rows, account, (key) => key.account === account);
+  const { keys } = await findLongTermKeys(rows, account, (key) => key.account === account);
   const ids = [...new Set(keys.flatMap(({ person }) => (person ? personId(person) : [])))]
     .filter((id) => id > after)
     .sort();

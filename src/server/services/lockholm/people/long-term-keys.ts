@@ -23,7 +23,7 @@ import {
   revocationOf,
 } from '../../xks/index.ts';
 
-export type LastingKey = {
+export type LongTermKey = {
   readonly id: string;
   readonly account: AccountId;
   readonly person: SignedInPerson | undefined;
@@ -34,14 +34,14 @@ export type LastingKey = {
  * Returns the keys of all accounts that `isWanted` selects. A damaged key is skipped, because it cannot sign.
  * It will work again after its repair, so `isComplete` is false if it may belong to `account`.
  */
-export async function findLastingKeys(
+export async function findLongTermKeys(
   rows: Rows,
   account: AccountId,
-  isWanted: (key: LastingKey) => boolean,
+  isWanted: (key: LongTermKey) => boolean,
 ) {
-  const keys: LastingKey[] = [];
+  const keys: LongTermKey[] = [];
   let isComplete = true;
-  const add = (key: LastingKey) => isWanted(key) && keys.push(key);
+  const add = (key: LongTermKey) => isWanted(key) && keys.push(key);
   for await (const accessKey of scanAllPastDamage(rows, accessKeyTable, '')) {
     if (isDamaged(accessKey)) {
       isComplete &&= ((await findUserKeyAccount(rows, accessKey.id)) ?? account) !== account;
@@ -62,7 +62,7 @@ export async function findLastingKeys(
 }
 
 /** Returns the key's owner and creation time. */
-export async function originOf(rows: Rows, key: LastingKey) {
+export async function originOf(rows: Rows, key: LongTermKey) {
   if ('accessKey' in key)
     return { Principal: key.accessKey.value.principal, Created: key.accessKey.value.created };
   return { Principal: proxyArn(key.credential.value), Created: await findCreation(rows, key.credential) };
@@ -75,7 +75,7 @@ export async function originOf(rows: Rows, key: LastingKey) {
 export async function authorizeRevocation(
   { rows, authorizer }: { readonly rows: Rows; readonly authorizer: Authorizer },
   call: ServiceCall,
-  keys: readonly LastingKey[],
+  keys: readonly LongTermKey[],
 ): Promise<void> {
   for (const key of keys) {
     await call.budget.nextItem();
@@ -83,7 +83,7 @@ export async function authorizeRevocation(
   }
 }
 
-async function revocationTarget(rows: Rows, call: ServiceCall, key: LastingKey): Promise<Target> {
+async function revocationTarget(rows: Rows, call: ServiceCall, key: LongTermKey): Promise<Target> {
   if ('credential' in key) {
     const proxy = key.credential.value;
     const { account, region } = proxy;
@@ -96,7 +96,7 @@ async function revocationTarget(rows: Rows, call: ServiceCall, key: LastingKey):
 }
 
 /** Returns the change that deactivates these keys. A proxy's credential has no status, so it is deleted. */
-export const deactivationOf = async (rows: Rows, keys: readonly LastingKey[]): Promise<RowsChange> =>
+export const deactivationOf = async (rows: Rows, keys: readonly LongTermKey[]): Promise<RowsChange> =>
   joinChanges(
     keys
       .flatMap((key) => ('accessKey' in key ? [key.accessKey] : []))

@@ -16,7 +16,7 @@ import { ignoreDamage } from '../../../platform/database/damage.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import type { Parts } from '../operation.ts';
 import { accountOfPrincipal, rolesOf } from '../theft/external-permissions.ts';
-import { type LastingKey, originOf } from './long-term-keys.ts';
+import { type LongTermKey, originOf } from './long-term-keys.ts';
 
 export const REMAINING_SESSIONS: TheftItem = {
   Kind: 'account',
@@ -32,7 +32,7 @@ export const REMAINING_SESSIONS: TheftItem = {
  */
 const MAX_USER_KEYS = 100;
 
-const isOfUser = (key: LastingKey): boolean => 'accessKey' in key && key.accessKey.value.user !== undefined;
+const isOfUser = (key: LongTermKey): boolean => 'accessKey' in key && key.accessKey.value.user !== undefined;
 
 /**
  * Describes active keys that do not derive from the person, each with the commands that revoke it. Root
@@ -40,7 +40,7 @@ const isOfUser = (key: LastingKey): boolean => 'accessKey' in key && key.accessK
  */
 export async function describeOtherKeys(
   { rows, lastUse }: Pick<Parts, 'rows' | 'lastUse'>,
-  keys: readonly LastingKey[],
+  keys: readonly LongTermKey[],
 ): Promise<readonly TheftItem[]> {
   const items: TheftItem[] = [];
   const ofUsers = keys.filter(isOfUser);
@@ -66,7 +66,7 @@ export async function describeOtherKeys(
 
 const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10);
 
-async function revocationSteps(rows: Rows, key: LastingKey): Promise<readonly string[]> {
+async function revocationSteps(rows: Rows, key: LongTermKey): Promise<readonly string[]> {
   if ('credential' in key) {
     const { name, region } = key.credential.value;
     return [sh`lockholm xks revoke ${name} ${key.id} --region ${region}`];
@@ -85,7 +85,9 @@ async function revocationSteps(rows: Rows, key: LastingKey): Promise<readonly st
     : [sh`aws iam update-access-key --user-name ${name} --access-key-id ${key.id} --status Inactive`];
 }
 
-/** Returns the roles that trust principals of their own account. `findOutsideRights` lists other trust. */
+/**
+ * Returns the roles that trust principals of their own account. `findExternalPermissions` lists other trust.
+ */
 export async function findInternalTrust(rows: Rows, account: AccountId): Promise<readonly TheftItem[]> {
   const items: TheftItem[] = [];
   for await (const role of rolesOf(rows, account)) {

@@ -21,13 +21,13 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import { operationsOf, type ServiceCall } from '../../../platform/service/operation.ts';
 import { withIamPermission } from '../iam-permission.ts';
 import type { Parts } from '../operation.ts';
-import { findOutsideRights, findUnconfirmedRecipient } from '../theft/external-permissions.ts';
+import { findExternalPermissions, findUnconfirmedRecipient } from '../theft/external-permissions.ts';
 import { summaryOf } from './list-people.ts';
 import {
   authorizeRevocation,
   deactivationOf,
-  findLastingKeys,
-  type LastingKey,
+  findLongTermKeys,
+  type LongTermKey,
   originOf,
 } from './long-term-keys.ts';
 import { ownSignIn } from './own-sign-in.ts';
@@ -56,8 +56,8 @@ export const removePerson = operation('RemovePerson', {
     const { rows } = parts;
     const { account, caller } = call;
     const isForAll = account === parts.live.current.signInAccount;
-    const isOfPerson = ({ person }: LastingKey) => person !== undefined && personId(person) === Id;
-    const search = () => findLastingKeys(rows, account, (key) => key.account === account || isOfPerson(key));
+    const isOfPerson = ({ person }: LongTermKey) => person !== undefined && personId(person) === Id;
+    const search = () => findLongTermKeys(rows, account, (key) => key.account === account || isOfPerson(key));
     // The row is read first: only a search that follows the mark of removal is complete.
     let stored = await rows.get(personTable, Id);
     let found = await search();
@@ -89,7 +89,7 @@ export const removePerson = operation('RemovePerson', {
     const others = isForAll ? found.keys.filter((key) => key.isActive && key.account !== account) : [];
     const remaining = found.keys.filter((key) => key.isActive && !isOfPerson(key));
     const otherKeys = await describeOtherKeys(parts, remaining).catch(ignoreDamage);
-    const rights = await listRights(parts, call, stored.value).catch(ignoreDamage);
+    const rights = await listPermissions(parts, call, stored.value).catch(ignoreDamage);
     const isComplete = found.isComplete && otherKeys !== undefined && rights !== undefined;
     const output = {
       Person: summaryOf(Id, stored.value),
@@ -138,8 +138,8 @@ const inEvent = ({ issuer, subject, name }: PersonRow) => ({ issuer, name, subje
 
 async function describeKeys(
   { rows, lastUse }: RemovalParts,
-  keys: readonly LastingKey[],
-  ended: readonly LastingKey[],
+  keys: readonly LongTermKey[],
+  ended: readonly LongTermKey[],
   kept: readonly string[],
 ): Promise<model.CreatedKey[]> {
   const described: model.CreatedKey[] = [];
@@ -153,13 +153,13 @@ async function describeKeys(
   return described;
 }
 
-async function listRights(
+async function listPermissions(
   { rows, guard, live }: RemovalParts,
   { account, time }: ServiceCall,
   leaver: PersonRow,
 ): Promise<model.TheftItem[]> {
   const rights = [
-    ...(await findOutsideRights(rows, account, ownSignIn(live.current, account, leaver))),
+    ...(await findExternalPermissions(rows, account, ownSignIn(live.current, account, leaver))),
     ...(await findUnconfirmedRecipient(rows, account, await guard.trustedTime(time))),
   ];
   return [

@@ -32,7 +32,7 @@ import { providerArn } from '../../iam/index.ts';
 import { arnOf, externalStoreTable, grantTable, keyStoreTable, keyTable } from '../../kms/index.ts';
 import { bucketArn, bucketsByAccount, getBucket } from '../../s3/index.ts';
 
-export interface OutsideRight extends Pick<TheftItem, 'Name' | 'Why' | 'Steps'> {
+export interface ExternalPermission extends Pick<TheftItem, 'Name' | 'Why' | 'Steps'> {
   /**
    * Everything that determines what the permission allows, so that a confirmation does not cover a later
    * change.
@@ -77,12 +77,12 @@ const finders = [ofRoles, ofProviders, ofKeys, ofBuckets, ofVolumes, ofKeyStores
  * Returns the account's external permissions, each with the commands that remove it. If `signIn` is given,
  * none of those commands locks colleagues out.
  */
-export async function findOutsideRights(
+export async function findExternalPermissions(
   rows: Rows,
   account: AccountId,
   signIn?: OwnSignIn,
-): Promise<readonly OutsideRight[]> {
-  const found: OutsideRight[] = [];
+): Promise<readonly ExternalPermission[]> {
+  const found: ExternalPermission[] = [];
   for (const find of finders) for await (const right of find({ rows, account, signIn })) found.push(right);
   return found;
 }
@@ -91,7 +91,7 @@ export async function findOutsideRights(
  * Returns a digest with which the owner confirms exactly these permissions. It has 128 bits, because an
  * attacker chooses part of the input.
  */
-export const digestOfRights = (rights: readonly OutsideRight[]): string =>
+export const digestOfPermissions = (rights: readonly ExternalPermission[]): string =>
   hash('sha256', JSON.stringify(rights), 'hex').slice(0, 32);
 
 /** Returns the account's `age` recipient as an item to review, unless the custodians have approved it. */
@@ -99,7 +99,7 @@ export async function findUnconfirmedRecipient(
   rows: Rows,
   account: AccountId,
   now: TrustedTime,
-): Promise<readonly OutsideRight[]> {
+): Promise<readonly ExternalPermission[]> {
   const { recipient } = (await rows.get(recipientTable, account))?.value ?? {};
   if (recipient === undefined || (await findConfirmedRecipient(rows, account, now)) !== undefined) return [];
   const Why = 'New root access keys are encrypted to this age recipient.';
@@ -132,7 +132,10 @@ const isOwn = async ({ rows, account }: Scope, principal: string): Promise<boole
  * Returns the external principals that a statement allows. A statement with `NotPrincipal` counts as allowing
  * `*`.
  */
-async function outsidersIn(scope: Scope, { Effect, Principal = '*' }: Statement): Promise<readonly string[]> {
+async function externalPrincipalsIn(
+  scope: Scope,
+  { Effect, Principal = '*' }: Statement,
+): Promise<readonly string[]> {
   if (Effect === 'Deny') return [];
   if (Principal === '*') return ['*'];
   const { AWS = [], Service: _, ...others } = Principal;
@@ -152,7 +155,7 @@ const namedInConditions = ({ Condition = {} }: Statement): readonly string[] =>
 async function admittedBy(scope: Scope, statements: readonly Statement[]): Promise<readonly string[]> {
   const admits: string[] = [];
   for (const statement of statements) {
-    const outsiders = await outsidersIn(scope, statement);
+    const outsiders = await externalPrincipalsIn(scope, statement);
     admits.push(...outsiders);
     if (outsiders.includes('*'))
       for (const name of namedInConditions(statement)) if (!(await isOwn(scope, name))) admits.push(name);
@@ -167,10 +170,10 @@ async function* ofPolicy(
   arn: string,
   document: string,
   uses: readonly SignInUse[] = [],
-): AsyncGenerator<OutsideRight> {
+): AsyncGenerator<ExternalPermission> {
   const statements = statementsOf(document);
   const outsiders: (readonly string[])[] = await Array.fromAsync(statements, async (each, index) =>
-    (uses[index] ?? 'none') === 'none' ? outsidersIn(scope, each) : [],
+    (uses[index] ?? 'none') === 'none' ? externalPrincipalsIn(scope, each) : [],
   );
   const ids = statements.flatMap(({ Sid }, index) => (outsiders[index]?.length ? Sid || String(index) : []));
   if (ids.length === 0) return;
@@ -195,11 +198,11 @@ export async function* rolesOf(rows: Rows, account: AccountId): AsyncGenerator<R
     if (value.account === account) yield value;
 }
 
-async function* ofRoles(scope: Scope): AsyncGenerator<OutsideRight> {
+async function* ofRoles(scope: Scope): AsyncGenerator<ExternalPermission> {
   for await (const role of rolesOf(scope.rows, scope.account)) yield* ofRole(scope, role);
 }
 
-async function* ofRole(scope: Scope, role: Role): AsyncGenerator<OutsideRight> {
+async function* ofRole(scope: Scope, role: Role): AsyncGenerator<ExternalPermission> {
   const arn = entityArn('role', role);
   const uses = scope.signIn?.usesOf(role.trust);
   yield* ofPolicy(scope, arn, role.trust, uses);
@@ -218,7 +221,7 @@ async function* ofRole(scope: Scope, role: Role): AsyncGenerator<OutsideRight> {
  * Yields the audiences of OIDC providers. An added audience allows more tokens without any change to a trust
  * policy.
  */
-async function* ofProviders({ rows, account, signIn }: Scope): AsyncGenerator<OutsideRight> {
+async function* ofProviders({ rows, account, signIn }: Scope): AsyncGenerator<ExternalPermission> {
   const isOwn = (id: string) => ownsEntity(rows, account, id);
   const providers = scanConcerning(rows, entityTable('oidc-provider'), idPrefixes['oidc-provider'], isOwn);
   for await (const { value } of providers) {
@@ -237,7 +240,7 @@ async function* ofProviders({ rows, account, signIn }: Scope): AsyncGenerator<Ou
   }
 }
 
-async function* ofKeys(scope: Scope): AsyncGenerator<OutsideRight> {
+async function* ofKeys(scope: Scope): AsyncGenerator<ExternalPermission> {
   for await (const key of rowsOf(scope, keyTable))
     if (key.manager === 'CUSTOMER') yield* ofPolicy(scope, arnOf(key), key.policy);
   for await (const grant of rowsOf(scope, grantTable)) {
@@ -259,7 +262,7 @@ async function* ofKeys(scope: Scope): AsyncGenerator<OutsideRight> {
 const isForeign = ({ account }: Scope, key: string | undefined): key is string =>
   key?.startsWith('arn:') === true && accountInArn(key) !== account;
 
-async function* ofBuckets(scope: Scope): AsyncGenerator<OutsideRight> {
+async function* ofBuckets(scope: Scope): AsyncGenerator<ExternalPermission> {
   const { rows, account } = scope;
   for await (const { id } of scanAll(rows, bucketsByAccount, `${account}/`)) {
     const name = id.slice(account.length + 1);
@@ -276,7 +279,7 @@ async function* ofBuckets(scope: Scope): AsyncGenerator<OutsideRight> {
   }
 }
 
-async function* ofVolumes(scope: Scope): AsyncGenerator<OutsideRight> {
+async function* ofVolumes(scope: Scope): AsyncGenerator<ExternalPermission> {
   for await (const { id, region, sharedWith } of rowsOf(scope, snapshotTable))
     if (sharedWith.length > 0)
       yield {
@@ -300,7 +303,7 @@ async function* ofVolumes(scope: Scope): AsyncGenerator<OutsideRight> {
   }
 }
 
-async function* ofKeyStores(scope: Scope): AsyncGenerator<OutsideRight> {
+async function* ofKeyStores(scope: Scope): AsyncGenerator<ExternalPermission> {
   for await (const { id, name, region, clusterId, state } of rowsOf(scope, keyStoreTable))
     if (!state.startsWith('DISCONNECT'))
       yield {

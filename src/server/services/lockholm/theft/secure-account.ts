@@ -37,10 +37,10 @@ import type { Parts } from '../operation.ts';
 import { ownSignIn } from '../people/own-sign-in.ts';
 import {
   accountOfPrincipal,
-  digestOfRights,
-  findOutsideRights,
+  digestOfPermissions,
+  type ExternalPermission,
+  findExternalPermissions,
   findUnconfirmedRecipient,
-  type OutsideRight,
 } from './external-permissions.ts';
 import { canRotateAway } from './stolen-keys.ts';
 
@@ -111,10 +111,10 @@ export const secureAccount = operation('SecureAccount', {
     const rights = wasSecured
       ? []
       : [
-          ...(await findOutsideRights(rows, account, ownSignIn(live.current, account))),
+          ...(await findExternalPermissions(rows, account, ownSignIn(live.current, account))),
           ...(await findUnconfirmedRecipient(rows, account, await guard.trustedTime(call.time))),
         ];
-    const RightsDigest = digestOfRights(rights);
+    const RightsDigest = digestOfPermissions(rights);
     const partners = await findStolenPartners(rows, theft, account, rights);
     const isShutOut = stolenKeys.length === 0 && partners.every((id) => id === undefined);
     const hasBegun = (stored.value.sessionsSince ?? 0) >= stolenBefore(theft);
@@ -122,7 +122,7 @@ export const secureAccount = operation('SecureAccount', {
     const output = {
       IsSecured: wasSecured || isConfirmed,
       Deactivated: await Array.fromAsync(stolenKeys, (each) => describeKey(rows, each)),
-      Rights: rights.map((right, index) => describeRight(right, partners[index])),
+      Rights: rights.map((right, index) => describePermission(right, partners[index])),
       RightsDigest,
       KeysToRotate: await findKeysToRotate(rows, theft, account),
     };
@@ -148,7 +148,12 @@ export const secureAccount = operation('SecureAccount', {
  * any. Through such an account, the attacker could add credentials after this one is secured. That account
  * may be compromised even without a stolen access key, because the attacker may have a session or a role.
  */
-async function findStolenPartners(rows: Rows, theft: Theft, own: AccountId, rights: readonly OutsideRight[]) {
+async function findStolenPartners(
+  rows: Rows,
+  theft: Theft,
+  own: AccountId,
+  rights: readonly ExternalPermission[],
+) {
   if (rights.length === 0) return [];
   const admitted = await Array.fromAsync(rights, ({ admits = [] }) =>
     Array.fromAsync(admits, (principal) => accountOfPrincipal(rows, principal)),
@@ -165,7 +170,10 @@ async function findStolenPartners(rows: Rows, theft: Theft, own: AccountId, righ
   return admitted.map((accounts) => accounts.find((id) => stolen.has(id)));
 }
 
-function describeRight({ Name, Why, Steps }: OutsideRight, stolenPartner: string | undefined): TheftItem {
+function describePermission(
+  { Name, Why, Steps }: ExternalPermission,
+  stolenPartner: string | undefined,
+): TheftItem {
   if (stolenPartner === undefined) return { Kind: 'right', Name, Why, Steps };
   const obstacle = `You can keep this only after the owner of account ${stolenPartner} has finished lockholm account secure, because the attacker can act there. If you cannot wait, remove it and add it again afterwards.`;
   return { Kind: 'right', Name, Why: `${Why} ${obstacle}`, Steps };

@@ -4,10 +4,10 @@
  */
 import type { Sink } from '../envelope/sealed-bytes.ts';
 import { SealedFile, type SealedFileOptions } from '../envelope/sealed-file.ts';
-import { type BodyDigests, createBodyDigester, type WantedDigests } from './digests.ts';
+import { type BodyDigests, createBodyDigester, type RequestedDigests } from './digests.ts';
 
 /** The options of a writer. They are plain data, so that they can be sent to another thread. */
-export interface BodyWriterOptions extends SealedFileOptions, WantedDigests {}
+export interface BodyWriterOptions extends SealedFileOptions, RequestedDigests {}
 
 export interface BodyWriter {
   /**

@@ -26,7 +26,7 @@ export const sizes: Readonly<Record<Algorithm, number>> = {
 };
 
 /** The digests to compute. */
-export interface WantedDigests {
+export interface RequestedDigests {
   readonly md5: boolean;
   readonly checksums: readonly Algorithm[];
 }
@@ -34,7 +34,7 @@ export interface WantedDigests {
 export interface BodyDigests {
   /** Hexadecimal. */
   readonly md5?: string;
-  /** In the order of `WantedDigests.checksums`. */
+  /** In the order of `RequestedDigests.checksums`. */
   readonly checksums: readonly Checksum[];
 }
 
@@ -45,7 +45,7 @@ export interface BodyDigester {
 }
 
 /** Creates a digester that computes all wanted digests in one pass over the body. */
-export function createBodyDigester(wanted: WantedDigests): BodyDigester {
+export function createBodyDigester(wanted: RequestedDigests): BodyDigester {
   const md5 = wanted.md5 ? createHash('md5') : undefined;
   const checksums = wanted.checksums.map((algorithm) => ({ algorithm, digest: newDigest(algorithm) }));
   return {

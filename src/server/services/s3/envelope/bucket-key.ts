@@ -1,7 +1,8 @@
 /**
- * The bucket key, which encrypts the metadata of a bucket's objects (`ObjectHead`). Listings and HeadObject
- * must return this metadata without access to the object's own key (docs/internals/formats/stored-object.md,
- * "Head"). The bucket key is stored wrapped under the account's S3 root key.
+ * The bucket key, which encrypts the metadata of a bucket's objects (`ObjectMetadata`). Listings and
+ * HeadObject must return this metadata without access to the object's own key
+ * (docs/internals/formats/stored-object.md, "Head"). The bucket key is stored wrapped under the account's S3
+ * root key.
  *
  * Each rotation of the server's seal adds a key to the bucket. The keys are numbered from 0, and the newest
  * encrypts all new metadata. Ciphertext under any key other than 0 begins with MARKER and the key's number.
@@ -22,7 +23,7 @@ const MARKER = Buffer.from('LHBUCKETKEY1');
 const PREFIX_SIZE = MARKER.length + 4;
 
 /** The metadata of an object, which is stored encrypted in the object's row. */
-export interface ObjectHead {
+export interface ObjectMetadata {
   /** The algorithm and type of the object's checksum. Absent if it has none. */
   readonly checksum?: ChecksumKind;
   /** 32 hexadecimal digits: the MD5 of the plaintext under SSE-S3, random under SSE-KMS. */
@@ -59,7 +60,7 @@ export class BucketKey {
   }
 
   /** Encrypts metadata. The nonce is fixed, so a generation MUST NOT be used for two different plaintexts. */
-  sealHead(binding: ObjectBinding, head: ObjectHead): Buffer {
+  sealMetadata(binding: ObjectBinding, head: ObjectMetadata): Buffer {
     const key = derive(assertDefined(this.#keys.at(-1), 'bucket key'), HEAD, binding.generation);
     const sealed = seal(key, encodeObjectBinding(binding), Buffer.from(canonicalJson(head)));
     key.fill(0);
@@ -77,14 +78,14 @@ export class BucketKey {
     return ObjectKey.fromDerived(derive(this.#keyFor(binding, number), PARTS, binding.generation));
   }
 
-  openHead(binding: ObjectBinding, sealed: Buffer): ObjectHead {
+  openMetadata(binding: ObjectBinding, sealed: Buffer): ObjectMetadata {
     const number = this.numberOf(sealed);
     const key = derive(this.#keyFor(binding, number), HEAD, binding.generation);
     const ciphertext = number === 0 ? sealed : sealed.subarray(PREFIX_SIZE);
     const head = open(key, FIXED_NONCE, encodeObjectBinding(binding), ciphertext);
     key.fill(0);
     if (head === undefined) throw altered(binding.generation, 'its head in the index is not authentic');
-    return JSON.parse(head.toString('utf8')) as ObjectHead;
+    return JSON.parse(head.toString('utf8')) as ObjectMetadata;
   }
 
   #keyFor({ generation }: ObjectBinding, number: number): Buffer {

@@ -32,7 +32,7 @@ export interface PartSums extends Checksum {
 }
 
 /** The metadata of a part, which is stored encrypted. */
-export interface PartHead {
+export interface PartMetadata {
   readonly etag: string;
   readonly checksum?: Checksum;
 }
@@ -54,11 +54,11 @@ export function parsePartList(bytes: Uint8Array, { generation }: ObjectBinding):
 }
 
 /** Encrypts the metadata of a part, and returns base64. */
-export const sealPartHead = (key: ObjectKey, binding: ObjectBinding, head: PartHead): string =>
+export const sealPartMetadata = (key: ObjectKey, binding: ObjectBinding, head: PartMetadata): string =>
   sealJson(key, 'part', binding, head);
-/** Reverses `sealPartHead`. Throws AlteredObject if the metadata is not authentic. */
-export const openPartHead = (key: ObjectKey, binding: ObjectBinding, sealed: string): PartHead =>
-  openJson(key, 'part', binding, sealed) as PartHead;
+/** Reverses `sealPartMetadata`. Throws AlteredObject if the metadata is not authentic. */
+export const openPartMetadata = (key: ObjectKey, binding: ObjectBinding, sealed: string): PartMetadata =>
+  openJson(key, 'part', binding, sealed) as PartMetadata;
 
 /** Encrypts the checksums of a multipart object, and returns base64. */
 export const sealPartSums = (key: ObjectKey, binding: ObjectBinding, sums: PartSums): string =>

@@ -10,8 +10,8 @@ import {
   algorithms,
   type BodyDigests,
   createBodyDigester,
+  type RequestedDigests,
   sizes,
-  type WantedDigests,
 } from '../content/digests.ts';
 import type { Checksum, ChecksumKind } from '../envelope/manifest.ts';
 import { badDigest, invalidDigest, invalidRequest } from '../errors.ts';
@@ -80,7 +80,7 @@ export const wrongChecksum = (algorithm: string): RestXmlError =>
   badDigest(`The ${algorithm.toUpperCase()} you specified did not match the calculated checksum.`);
 
 /** Returns the digests to compute: those that the client declared, plus MD5 if `wantsMd5`, plus `wanted`. */
-export const digestsFor = (checks: BodyChecks, wantsMd5: boolean, wanted?: Algorithm): WantedDigests => ({
+export const digestsFor = (checks: BodyChecks, wantsMd5: boolean, wanted?: Algorithm): RequestedDigests => ({
   md5: wantsMd5 || checks.md5 !== undefined,
   checksums: [...new Set([checks.checksum?.algorithm, wanted])].filter((each) => each !== undefined),
 });

@@ -9,7 +9,7 @@ import { orderOfId } from './versions/version-rows.ts';
 /**
  * Returns the error for a request that lost a race. SDKs retry SlowDown, even in a response with status 200.
  */
-export const overtaken = (): RestXmlError =>
+export const superseded = (): RestXmlError =>
   new RestXmlError(
     503,
     'SlowDown',
@@ -27,7 +27,7 @@ export class EarlyReply {
    */
   offer(headers: readonly string[], version?: string): void {
     if (!this.#isSent) [this.#headers, this.#version] = [headers, version];
-    else if (headers.join('\n') !== this.#headers?.join('\n')) throw overtaken();
+    else if (headers.join('\n') !== this.#headers?.join('\n')) throw superseded();
   }
 
   /** Returns the headers to send now, or undefined if the response must wait. */
@@ -48,7 +48,7 @@ export class EarlyReply {
     if (!this.#isSent) this.#headers = undefined;
     const sent = this.#version;
     if (!this.#isSent || sent === next) return next;
-    if (sent === undefined || next === undefined || orderOfId(sent) < orderOfId(next)) throw overtaken();
+    if (sent === undefined || next === undefined || orderOfId(sent) < orderOfId(next)) throw superseded();
     return sent;
   }
 }

@@ -191,7 +191,7 @@ export interface ObjectRow {
   readonly wrap: Wrap;
   /** The keys that protected this content before `wrap`. See earlier-keys.ts. */
   readonly earlier: readonly EarlierKey[];
-  /** The object's metadata (`ObjectHead`), encrypted with the bucket key, in base64. */
+  /** The object's metadata (`ObjectMetadata`), encrypted with the bucket key, in base64. */
   readonly head: string;
   /**
    * Set if `head` was changed after the write. This random id then replaces the generation in the metadata's

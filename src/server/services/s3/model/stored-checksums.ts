@@ -4,7 +4,7 @@ import type { Checksum } from '../envelope/manifest.ts';
 import { openPartSums, type PartList } from '../envelope/part-list.ts';
 import { bindingOf, type StoredBucket } from './rows.ts';
 import type { S3, S3Call, S3Target } from './s3.ts';
-import { type ObjectWithHead, openObject, openObjectKey, partListOf } from './stored-object.ts';
+import { type ObjectWithMetadata, openObject, openObjectKey, partListOf } from './stored-object.ts';
 
 export interface StoredChecksums {
   readonly checksum?: Checksum | undefined;
@@ -14,7 +14,7 @@ export interface StoredChecksums {
 
 /** Decrypts the checksums. Under SSE-KMS the caller needs permission to use the key, as on AWS. */
 export async function readStoredChecksums(
-  described: ObjectWithHead,
+  described: ObjectWithMetadata,
   bucket: StoredBucket,
   { key }: S3Target,
   call: S3Call,

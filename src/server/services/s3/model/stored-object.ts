@@ -14,7 +14,7 @@ import { assertDefined } from '../../../../base/ids.ts';
 import { EngineError } from '../../../../keys/engine/protocol/messages.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
 import { StoreError } from '../../../platform/database/contract.ts';
-import type { ObjectHead } from '../envelope/bucket-key.ts';
+import type { ObjectMetadata } from '../envelope/bucket-key.ts';
 import type { Content, Range } from '../envelope/content.ts';
 import { AlteredObject, MissingObject, missing } from '../envelope/object-errors.ts';
 import { ObjectKey } from '../envelope/object-key.ts';
@@ -41,9 +41,9 @@ import type { Contents } from './storage/storage-reclaimer.ts';
 import { findVersion, markerOf } from './versions/find-version.ts';
 import { isObject, type StoredVersion, versionIdOf, versionTable } from './versions/version-rows.ts';
 
-export interface ObjectWithHead {
+export interface ObjectWithMetadata {
   readonly row: StoredObject;
-  readonly head: ObjectHead;
+  readonly head: ObjectMetadata;
 }
 
 /** Returns the unwrapped bucket key, from the cache if possible. */
@@ -53,20 +53,20 @@ export const bucketKeyOf = ({ id, value }: StoredBucket, { keys }: Pick<S3, 'key
 /**
  * Caches decrypted metadata for as long as its row is cached. Decryption takes most of the time of a listing.
  */
-const heads = new WeakMap<ObjectRow, ObjectHead>();
+const heads = new WeakMap<ObjectRow, ObjectMetadata>();
 
 /** Decrypts an object's metadata with the bucket key. Rejects with AlteredObject if it is not authentic. */
-export async function openHead(
+export async function openMetadata(
   bucket: StoredBucket,
   key: string,
   row: StoredObject,
   s3: S3,
-): Promise<ObjectWithHead> {
+): Promise<ObjectWithMetadata> {
   const known = heads.get(row.value);
   if (known !== undefined) return { row, head: known };
   const bucketKey = await bucketKeyOf(bucket, s3);
   const binding = bindingOf(bucket.id, key, row.value.headId ?? row.value.generation);
-  const head = bucketKey.openHead(binding, Buffer.from(row.value.head, 'base64'));
+  const head = bucketKey.openMetadata(binding, Buffer.from(row.value.head, 'base64'));
   heads.set(row.value, head);
   return { row, head };
 }
@@ -109,15 +109,17 @@ export async function tagsOf(
   bucket: StoredBucket,
   { key, version }: ObjectName,
   s3: S3,
-): Promise<ObjectHead['tags']> {
+): Promise<ObjectMetadata['tags']> {
   s3.objectReads?.pin();
   const row = await findObject(bucket, { key, version }, s3);
-  return row !== undefined && isObject(row) ? (await openHead(bucket, key, row, s3)).head.tags : undefined;
+  return row !== undefined && isObject(row)
+    ? (await openMetadata(bucket, key, row, s3)).head.tags
+    : undefined;
 }
 
 interface WrappedKey extends Pick<ObjectRow, 'generation' | 'wrap'> {
   /** The encryption context that the client supplied. */
-  readonly context: ObjectHead['context'];
+  readonly context: ObjectMetadata['context'];
 }
 
 /** Unwraps an object key, which the caller erases. Under SSE-KMS, each call makes a request to KMS. */
@@ -151,7 +153,7 @@ export async function openKey(
 export function openObjectKey(
   bucket: StoredBucket,
   key: string,
-  { row, head }: ObjectWithHead,
+  { row, head }: ObjectWithMetadata,
   call: Opener,
   s3: S3,
 ): Promise<ObjectKey> {
@@ -172,7 +174,7 @@ export function openObjectKey(
 export async function checkCustomerKey(
   bucket: StoredBucket,
   key: string,
-  described: ObjectWithHead,
+  described: ObjectWithMetadata,
   call: Opener,
   s3: S3,
 ): Promise<void> {
@@ -190,7 +192,7 @@ export async function checkCustomerKey(
 export async function openObject(
   bucket: StoredBucket,
   key: string,
-  described: ObjectWithHead,
+  described: ObjectWithMetadata,
   call: Opener,
   s3: S3,
   range?: Range,
@@ -235,7 +237,7 @@ const PARTS_AT_ONCE = 500;
 async function openParts(
   bucket: StoredBucket,
   key: string,
-  described: ObjectWithHead,
+  described: ObjectWithMetadata,
   objectKey: ObjectKey,
   s3: S3,
   range?: Range,
@@ -339,11 +341,11 @@ export async function useObject<T>(
   bucket: StoredBucket,
   name: ObjectName,
   s3: S3,
-  use: (described: ObjectWithHead) => Promise<T> | T,
+  use: (described: ObjectWithMetadata) => Promise<T> | T,
 ): Promise<T> {
   const { key } = name;
   for (let tries = 1; ; tries++) {
-    const described = await openHead(bucket, key, await requireObject(bucket, name, s3), s3);
+    const described = await openMetadata(bucket, key, await requireObject(bucket, name, s3), s3);
     try {
       return await use(described);
     } catch (error) {
@@ -365,7 +367,7 @@ const mayBeGone = (error: unknown): boolean =>
 async function isStored(
   bucket: StoredBucket,
   key: string,
-  { row }: ObjectWithHead,
+  { row }: ObjectWithMetadata,
   { rows }: S3,
 ): Promise<boolean> {
   const now = await findVersion(bucket, key, versionIdOf(row.value), rows);

@@ -3,13 +3,13 @@ import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { malformedXml, parseLongXml, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { retryConflicts } from '../../../platform/database/conflict.ts';
 import { algorithms } from '../content/digests.ts';
-import type { ObjectHead } from '../envelope/bucket-key.ts';
+import type { ObjectMetadata } from '../envelope/bucket-key.ts';
 import type { Checksum } from '../envelope/manifest.ts';
 import { invalidPartOrder, invalidRequest, noSuchUpload } from '../errors.ts';
 import { checksumHeaders, checksumXml, givenChecksum } from '../model/body-checksums.ts';
 import { conditionActions, parseSize, type WriteConditions, writeConditions } from '../model/conditions.ts';
 import { customerKeyHeaders, customerKeyReply } from '../model/customer-key.ts';
-import { overtaken } from '../model/early-reply.ts';
+import { superseded } from '../model/early-reply.ts';
 import { encryptionReply } from '../model/encryption.ts';
 import { expirationReply } from '../model/lifecycle/expiry.ts';
 import {
@@ -22,15 +22,15 @@ import { etagOfParts, joinParts, type NamedPart } from '../model/multipart/join-
 import {
   dropParts,
   findUpload,
-  openPartHeadKey,
+  openPartMetadataKey,
   PARTS_MAX,
   parsePartNumber,
-  uploadHead,
+  uploadMetadata,
 } from '../model/multipart/uploads.ts';
 import { getObject, type ObjectRow } from '../model/rows.ts';
 import type { S3, S3Call, S3Target } from '../model/s3.ts';
 import { readStoredChecksums } from '../model/stored-checksums.ts';
-import { openHead } from '../model/stored-object.ts';
+import { openMetadata } from '../model/stored-object.ts';
 import { predictVersion } from '../model/versions/predict-version.ts';
 import { putRow } from '../model/versions/put-row.ts';
 import { operation, type S3Answer } from '../operation.ts';
@@ -102,9 +102,9 @@ async function complete(input: Input, target: S3Target, call: S3Call, s3: S3): P
   const bucket = assertDefined(target.bucket, 'bucket');
   const upload = await findUpload(target, input.upload, s3.rows);
   if (upload === undefined) return completedBefore(input, target, call, s3);
-  const objectKey = await openPartHeadKey('complete', bucket, key, upload, call, s3);
+  const objectKey = await openPartMetadataKey('complete', bucket, key, upload, call, s3);
   try {
-    const kept = await uploadHead(bucket, key, upload, s3);
+    const kept = await uploadMetadata(bucket, key, upload, s3);
     // Unless the client states the size, it is unknown until the parts are read.
     const expiration = await expirationReply(
       bucket,
@@ -137,7 +137,7 @@ async function complete(input: Input, target: S3Target, call: S3Call, s3: S3): P
 async function answer(
   { address, isForwardedTls }: Input,
   { name, key, bucket }: S3Target,
-  { etag, tags }: ObjectHead,
+  { etag, tags }: ObjectMetadata,
   row: ObjectRow,
   { scheme }: S3,
   checksum?: Checksum,
@@ -160,11 +160,11 @@ async function completedBefore(input: Input, target: S3Target, call: S3Call, s3:
   const bucket = assertDefined(target.bucket, 'bucket');
   const row = await getObject(s3.rows, target.name, target.key);
   if (row?.value.parts?.upload !== input.upload) throw noSuchUpload(input.upload);
-  const described = await openHead(bucket, target.key, row, s3);
+  const described = await openMetadata(bucket, target.key, row, s3);
   const { etag } = described.head;
   if (etag !== etagOfParts(input.parts)) throw noSuchUpload(input.upload);
   const { checksum } = await readStoredChecksums(described, bucket, target, call, s3);
-  if (target.early && target.early.settle(row.value.version) !== row.value.version) throw overtaken();
+  if (target.early && target.early.settle(row.value.version) !== row.value.version) throw superseded();
   return answer(input, target, described.head, row.value, s3, checksum);
 }
 

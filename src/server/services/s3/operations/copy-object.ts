@@ -17,7 +17,7 @@ import { checkLockable, lockActions, lockHeaders, requestedLock } from '../model
 import type { ObjectLock } from '../model/rows.ts';
 import type { S3Target } from '../model/s3.ts';
 import { bodyOf, etagOf, writeObject } from '../model/storage/write.ts';
-import type { ObjectWithHead } from '../model/stored-object.ts';
+import type { ObjectWithMetadata } from '../model/stored-object.ts';
 import { parseTagHeader, TAGGING, type Tags, tagActions } from '../model/tags.ts';
 import { predictVersion } from '../model/versions/predict-version.ts';
 import { existsBefore, putRow } from '../model/versions/put-row.ts';
@@ -189,7 +189,7 @@ export const copyObject = operation<Input>('CopyObject', {
  * Returns the source's tags. Throws AccessDenied unless the caller may read them and set them on the copy.
  */
 async function tagsToCopy(
-  { head: { tags } }: ObjectWithHead,
+  { head: { tags } }: ObjectWithMetadata,
   { version }: CopySource,
   target: S3Target,
 ): Promise<Tags | undefined> {

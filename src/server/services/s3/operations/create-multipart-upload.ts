@@ -1,4 +1,4 @@
-import { statedHeaders } from '../../../../base/aws/migration.ts';
+import { sourceHeaders } from '../../../../base/aws/migration.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { getPastDamage } from '../../../platform/database/scan-all.ts';
@@ -53,8 +53,8 @@ export const createMultipartUpload = operation<Input>('CreateMultipartUpload', {
   headers: {
     ...encryptionHeaders,
     ...lockHeaders,
-    [statedHeaders.retrieval]: 'any',
-    [statedHeaders.history]: 'any',
+    [sourceHeaders.retrieval]: 'any',
+    [sourceHeaders.history]: 'any',
     [TAGGING]: 'any',
     [ALGORITHM]: ['CRC32', 'CRC32C', 'CRC64NVME', 'SHA1', 'SHA256'],
     [TYPE]: ['COMPOSITE', 'FULL_OBJECT'],
@@ -91,7 +91,7 @@ export const createMultipartUpload = operation<Input>('CreateMultipartUpload', {
       ...(checksum && { checksum }),
       created: call.time,
       ...((await getPastDamage(s3.rows, objectTable, objectRowId(name, key))) && { existed: true }),
-      head: bucketKey.sealHead(bindingOf(name, key, id), head).toString('base64'),
+      head: bucketKey.sealMetadata(bindingOf(name, key, id), head).toString('base64'),
       ...(type !== 'Anonymous' && { initiator: type === 'Root' ? account : arn }),
       ...(lock && { lock }),
       wrap: await wrap.finally(() => objectKey.erase()),

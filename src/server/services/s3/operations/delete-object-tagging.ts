@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../../base/ids.ts';
-import { changeHead } from '../model/versions/change-metadata.ts';
+import { changeMetadata } from '../model/versions/change-metadata.ts';
 import { operation } from '../operation.ts';
 import { requestedVersion, versionReply } from './shared/object-read.ts';
 
@@ -14,7 +14,7 @@ export const deleteObjectTagging = operation<string | undefined>('DeleteObjectTa
   decode: requestedVersion,
   async run(version, target, call, s3) {
     const bucket = assertDefined(target.bucket, 'bucket');
-    const row = await changeHead(bucket, { key: target.key, version }, { tags: {} }, call, s3);
+    const row = await changeMetadata(bucket, { key: target.key, version }, { tags: {} }, call, s3);
     return { status: 204, headers: versionReply(bucket, row) };
   },
 });

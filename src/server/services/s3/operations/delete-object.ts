@@ -1,4 +1,4 @@
-import { statedHeaders } from '../../../../base/aws/migration.ts';
+import { sourceHeaders } from '../../../../base/aws/migration.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
@@ -49,7 +49,7 @@ export const deleteObject = operation<Input>('DeleteObject', {
     if (sourceVersion && (!(addsMarker || isMirrored) || isConditional(removal))) {
       const message =
         'Only an unconditional request that adds a delete marker or deletes a copied version can state its source.';
-      throw invalidArgument(message, statedHeaders.source, sourceVersion.source);
+      throw invalidArgument(message, sourceHeaders.source, sourceVersion.source);
     }
     const bypasses = wantsBypass(head) && (await may(BYPASS_ACTION));
     const [removed = {}] =

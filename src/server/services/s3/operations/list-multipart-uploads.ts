@@ -5,7 +5,7 @@ import { isDamaged } from '../../../platform/database/damage.ts';
 import { checksumKindXml } from '../model/body-checksums.ts';
 import { commonPrefix, LAST, listRows } from '../model/listing.ts';
 import { uploadTable } from '../model/multipart/upload-rows.ts';
-import { parseUploadName, uploadHead, uploadRowId } from '../model/multipart/uploads.ts';
+import { parseUploadName, uploadMetadata, uploadRowId } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
 import { storageClassOf } from './shared/headers.ts';
 import {
@@ -64,7 +64,7 @@ export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
         Owner: owner,
         StorageClass: isDamaged(row)
           ? DAMAGED_OBJECT.StorageClass
-          : storageClassOf(await uploadHead(stored, key, row, s3)),
+          : storageClassOf(await uploadMetadata(stored, key, row, s3)),
         Initiated: xmlTime(created),
         ...(checksum && checksumKindXml(checksum)),
       });

@@ -6,9 +6,9 @@ import { invalidArgument } from '../errors.ts';
 import { checksumKindXml } from '../model/body-checksums.ts';
 import { commonPrefix, PageSize } from '../model/listing.ts';
 import { lastModifiedOf, type StoredBucket, type VersionRows } from '../model/rows.ts';
-import { openHead } from '../model/stored-object.ts';
+import { openMetadata } from '../model/stored-object.ts';
 import { findVersion } from '../model/versions/find-version.ts';
-import { isStandIn, withStandIns } from '../model/versions/placeholders.ts';
+import { isPlaceholder, withPlaceholders } from '../model/versions/placeholders.ts';
 import { type ReadVersion, VersionReader } from '../model/versions/version-reader.ts';
 import {
   isMarker,
@@ -76,7 +76,7 @@ export const listObjectVersions = operation<Input>('ListObjectVersions', {
     const bucket = assertDefined(target.bucket, 'bucket');
     const { prefix, delimiter, max, encoding, keyMarker, versionMarker } = input;
     const encode = encoderOf(encoding);
-    const { entries, truncated } = await list(input, bucket, withStandIns(s3.rows, bucket));
+    const { entries, truncated } = await list(input, bucket, withPlaceholders(s3.rows, bucket));
     const versions: XmlElement[] = [];
     const CommonPrefixes: XmlElement[] = [];
     for (const entry of entries) {
@@ -96,11 +96,11 @@ export const listObjectVersions = operation<Input>('ListObjectVersions', {
       };
       if (!isObject(row)) {
         versions.push(
-          isStandIn(row) ? { Version: { ...facts, ...DAMAGED_OBJECT } } : { DeleteMarker: facts },
+          isPlaceholder(row) ? { Version: { ...facts, ...DAMAGED_OBJECT } } : { DeleteMarker: facts },
         );
         continue;
       }
-      const { head } = await openHead(bucket, key, row, s3);
+      const { head } = await openMetadata(bucket, key, row, s3);
       versions.push({
         Version: {
           ...facts,

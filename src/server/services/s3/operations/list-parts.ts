@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../../base/ids.ts';
-import { openPartHead } from '../envelope/part-list.ts';
+import { openPartMetadata } from '../envelope/part-list.ts';
 import { checksumKindXml, checksumXml } from '../model/body-checksums.ts';
 import { customerKeyHeaders } from '../model/customer-key.ts';
 import { abortReply } from '../model/lifecycle/expiry.ts';
@@ -7,11 +7,11 @@ import { partTable } from '../model/multipart/upload-rows.ts';
 import {
   checkSameKey,
   numberOf,
-  openPartHeadKey,
+  openPartMetadataKey,
   PARTS_MAX,
   partRowId,
   requireUpload,
-  uploadHead,
+  uploadMetadata,
 } from '../model/multipart/uploads.ts';
 import { bindingOf } from '../model/rows.ts';
 import { operation } from '../operation.ts';
@@ -49,7 +49,7 @@ export const listParts = operation<Input>('ListParts', {
     const { name, key } = target;
     const bucket = assertDefined(target.bucket, 'bucket');
     const upload = await requireUpload(target, id, s3.rows);
-    const objectKey = await openPartHeadKey('list', bucket, key, upload, call, s3);
+    const objectKey = await openPartMetadataKey('list', bucket, key, upload, call, s3);
     try {
       const after = partRowId(upload.id, marker);
       const found = await s3.rows.scan(partTable, `${upload.id}/`, { after, limit: max + 1 });
@@ -72,7 +72,7 @@ export const listParts = operation<Input>('ListParts', {
             IsTruncated: String(max > 0 && found.length > max),
             Part: shown.map((part) => {
               const { generation, size, modified, head } = part.value;
-              const about = openPartHead(objectKey, bindingOf(name, key, generation), head);
+              const about = openPartMetadata(objectKey, bindingOf(name, key, generation), head);
               const { ChecksumType: _, ...sum } =
                 checksum && about.checksum ? checksumXml(about.checksum) : {};
               return {
@@ -85,7 +85,7 @@ export const listParts = operation<Input>('ListParts', {
             }),
             Initiator: { ID: upload.value.initiator ?? owner.ID },
             Owner: owner,
-            StorageClass: storageClassOf(await uploadHead(bucket, key, upload, s3)),
+            StorageClass: storageClassOf(await uploadMetadata(bucket, key, upload, s3)),
             ...(checksum && checksumKindXml(checksum)),
           },
         ],

@@ -3,7 +3,7 @@ import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { objectTagLimit, parseTagging, type Tags } from '../model/tags.ts';
-import { changeHead } from '../model/versions/change-metadata.ts';
+import { changeMetadata } from '../model/versions/change-metadata.ts';
 import { operation } from '../operation.ts';
 import { requestedVersion, versionReply } from './shared/object-read.ts';
 
@@ -34,7 +34,7 @@ export const putObjectTagging = operation<Input>('PutObjectTagging', {
   async run({ head, body, version, tags }, target, call, s3) {
     checkDocument(head, body, 'required');
     const bucket = assertDefined(target.bucket, 'bucket');
-    const row = await changeHead(bucket, { key: target.key, version }, { tags }, call, s3);
+    const row = await changeMetadata(bucket, { key: target.key, version }, { tags }, call, s3);
     return { headers: versionReply(bucket, row) };
   },
 });

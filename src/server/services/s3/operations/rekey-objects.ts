@@ -9,7 +9,7 @@
 import { assertDefined } from '../../../../base/ids.ts';
 import { isConflict } from '../../../platform/database/conflict.ts';
 import { accessDenied, invalidArgument } from '../errors.ts';
-import { overtaken } from '../model/early-reply.ts';
+import { superseded } from '../model/early-reply.ts';
 import { checkKmsSignature, contextOf, encryptionConditions } from '../model/encryption.ts';
 import { bucketArn, objectArn } from '../model/names.ts';
 import { Obstacle, type Outcome, type Result } from '../model/rekey/obstacle.ts';
@@ -77,7 +77,7 @@ export const rekeyObjects = operation<Input>('RekeyObjects', {
     try {
       return answer(await rekeyPage(rekey, position));
     } catch (error) {
-      throw isConflict(error) ? overtaken() : error;
+      throw isConflict(error) ? superseded() : error;
     }
   },
 });

@@ -8,7 +8,7 @@ import { isLocked } from '../model/lock.ts';
 import type { ObjectRow, StoredBucket, StoredObject } from '../model/rows.ts';
 import type { S3 } from '../model/s3.ts';
 import { wrapUnderKms } from '../model/storage/write.ts';
-import { openHead, openObjectKey } from '../model/stored-object.ts';
+import { openMetadata, openObjectKey } from '../model/stored-object.ts';
 import { changeObject } from '../model/versions/version-change.ts';
 import { operation } from '../operation.ts';
 import { requestedVersion } from './shared/object-read.ts';
@@ -51,7 +51,7 @@ export const updateObjectEncryption = operation<Input>('UpdateObjectEncryption',
     checkOwner(keyArn, bucket);
     const change = async (object: StoredObject): Promise<ObjectRow> => {
       await checkObject(object, s3);
-      const described = await openHead(bucket, key, object, s3);
+      const described = await openMetadata(bucket, key, object, s3);
       const objectKey = await openObjectKey(bucket, key, described, call, s3);
       try {
         const { generation, parts } = object.value;

@@ -2,14 +2,14 @@ import { structure } from '../../../../base/aws/operator-shapes.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import type { BucketUpkeep } from '../model/storage/bucket-maintenance.ts';
+import type { BucketMaintenance } from '../model/storage/bucket-maintenance.ts';
 
 /**
  * Defines the operator call behind `lockholm recover --claim-bucket`. If a clone of this server has used the
  * same prefix of the external content bucket, garbage collection stops (../content/bucket/ownership.ts). This
  * call makes this server the owner again, so that garbage collection resumes.
  */
-export const claimStorage = (upkeep: BucketUpkeep | undefined) =>
+export const claimStorage = (bucketMaintenance: BucketMaintenance | undefined) =>
   operatorOperation({
     name: 'ClaimStorage',
     input: structure({}),
@@ -27,12 +27,12 @@ export const claimStorage = (upkeep: BucketUpkeep | undefined) =>
     },
     audit: [],
     async run(_, call) {
-      if (upkeep === undefined)
+      if (bucketMaintenance === undefined)
         throw new ServiceError('NotFoundException', 'This server keeps its objects in its data folder.');
       // Commit first, which uses up the custodians' approval, because rewriting the ownership marker cannot
       // be undone.
       await call.commit({});
-      await upkeep.takeOver().catch((error: unknown) => {
+      await bucketMaintenance.takeOver().catch((error: unknown) => {
         throw error instanceof BucketError ? new ServiceError('ConflictException', error.message) : error;
       });
       return {};

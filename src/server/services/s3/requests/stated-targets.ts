@@ -12,7 +12,7 @@ import { sourceVersionTargets } from '../model/migration/source-version.ts';
 import { objectArn } from '../model/names.ts';
 import { getBucket, type StoredBucket } from '../model/rows.ts';
 import type { S3 } from '../model/s3.ts';
-import { openHead } from '../model/stored-object.ts';
+import { openMetadata } from '../model/stored-object.ts';
 import type { Tags } from '../model/tags.ts';
 import { findVersion } from '../model/versions/find-version.ts';
 import { isObject, NULL_VERSION } from '../model/versions/version-rows.ts';
@@ -95,5 +95,5 @@ async function presentTags(
   const row = await findVersion(bucket, key, version ?? NULL_VERSION, s3.rows);
   if (row === undefined || !isObject(row)) return undefined;
   if (version === undefined && row.value.modified !== modified) return undefined;
-  return (await openHead(bucket, key, row, s3)).head.tags ?? {};
+  return (await openMetadata(bucket, key, row, s3)).head.tags ?? {};
 }

@@ -5,7 +5,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
 import type { AllowedProxy } from '../../../../../src/server/platform/service/platform.ts';
-import { OrderKeys } from '../../../../../src/server/services/kms/index.ts';
+import { LegalOrderKeys } from '../../../../../src/server/services/kms/index.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION, startKms, type TestKms } from '../../../../support/kms.ts';
 import { certificateFor, FakeProxy, newCredential } from '../../../../support/xks-proxy.ts';
 
@@ -388,7 +388,7 @@ test('a private address is never dialled unless the allow-list has it for that h
 
 test('a legal order never calls the proxy, and states what a changed program could do', async () => {
   const given = { KeyId, CiphertextBlob: (await encrypt()).toString('base64') };
-  const orders = new OrderKeys(kms.kms, kms.clock);
+  const orders = new LegalOrderKeys(kms.kms, kms.clock);
   const calls = proxy.requests.length;
   const obstacle = await orders.obstacle(ACCOUNT, KeyId, '');
   assert.equal(obstacle?.kind, 'refused');

@@ -30,7 +30,7 @@ import {
   type BlockSource,
   type HeaderRow,
   type HeadRow,
-  type JournalCut,
+  type JournalReadSnapshot,
   type JournalStore,
   type NewBlock,
   type StoreExtension,
@@ -92,7 +92,7 @@ const merge = (committed: readonly WaitingBatch[], spooled: readonly WaitingBatc
     ...spooled.map((batch) => ({ ...batch, id: ofSpool(batch.id) })),
   ].sort(byId);
 
-type Database = BatchTable & Pick<SqliteStore, 'cut'>;
+type Database = BatchTable & Pick<SqliteStore, 'readSnapshot'>;
 
 /**
  * Opens the store in `folder`. A segment is closed when its events have `segmentBytes` before compression.
@@ -245,10 +245,10 @@ class LocalStore implements JournalStore {
    * Opens a read snapshot. SQLite's snapshot has exactly the commits and deletions that were sent before this
    * event loop turn, so it matches the current head.
    */
-  async cut(): Promise<JournalCut> {
+  async readSnapshot(): Promise<JournalReadSnapshot> {
     const head = this.#head;
     const spooled = [...this.#spool.waiting];
-    const rows = await this.#database.cut();
+    const rows = await this.#database.readSnapshot();
     const batches = merge(rows.batches, spooled);
     const { segments, blocksFrom, blocksAt, headerAt, findBlocks, damaged } = this;
     return {

@@ -26,8 +26,8 @@ export type Password = readonly [CredentialName, string];
  * An exclusive login is retried, because the HSM takes a moment to notice that a killed process has
  * disconnected.
  */
-const ALONE_TRIES = 10;
-const ALONE_MS = 200;
+const EXCLUSIVE_LOGIN_ATTEMPTS = 10;
+const EXCLUSIVE_LOGIN_PAUSE_MS = 200;
 
 /** Tries the HSMs in turn until one accepts or refuses the user. The caller closes the connection. */
 export async function findLogin(
@@ -78,7 +78,7 @@ export async function logInTo(
   const connection = await connectToHsm(hsm, store);
   try {
     for (const [name, password] of passwords) {
-      const login = await logInIfRight(connection, password, alone);
+      const login = await logInIfCorrect(connection, password, alone);
       if (login !== undefined) return { login, with: name };
     }
     throw new HsmError('wrong-credential', 'the HSM accepts none of the stored passwords');
@@ -88,22 +88,26 @@ export async function logInTo(
   }
 }
 
-async function logInIfRight(
+async function logInIfCorrect(
   connection: Login['connection'],
   password: string,
   alone: boolean,
 ): Promise<Login | undefined> {
   try {
-    return await logInAlone(connection, password, alone);
+    return await logInWithRetries(connection, password, alone);
   } catch (error) {
     if (error instanceof HsmError && error.code === 'wrong-credential') return undefined;
     throw error;
   }
 }
 
-const logInAlone = (connection: Login['connection'], password: string, alone: boolean): Promise<Login> =>
+const logInWithRetries = (
+  connection: Login['connection'],
+  password: string,
+  alone: boolean,
+): Promise<Login> =>
   retry(() => logIn(connection, password, alone), {
     isTransient: (error) => error instanceof HsmError && error.code === 'user-logged-in',
-    attempts: ALONE_TRIES,
-    pauseMs: ALONE_MS,
+    attempts: EXCLUSIVE_LOGIN_ATTEMPTS,
+    pauseMs: EXCLUSIVE_LOGIN_PAUSE_MS,
   });

@@ -99,10 +99,10 @@ export class Ownership {
     const { url, endpoint } = this.#bucket.settings;
     const provider = await this.#rows.get(contentProviderTable, endpoint);
     const stored = await getClaim(this.#rows);
-    const isOvertaken =
+    const isSuperseded =
       stored &&
       (stored.value.previous !== null || (this.isHere(stored.value) && stored.value.owner !== marker.owner));
-    if (previous === null && isOvertaken)
+    if (previous === null && isSuperseded)
       throw new StoreError('conflict', 'another node has claimed the bucket');
     const claim = { ...stored?.value, owner: marker.owner, lease: marker.lease, previous, url, endpoint };
     await this.#rows.commit(

@@ -15,7 +15,7 @@ import { isBlocked, policyReach } from './public-access.ts';
 
 const EXISTING_TAG = 's3:existingobjecttag/';
 /** A simulated anonymous client. Its address is reserved for documentation (RFC 5737). */
-const stranger = {
+const anonymousReader = {
   caller: anonymous,
   sourceIp: '192.0.2.1',
   userAgent: '',
@@ -39,7 +39,7 @@ export async function isPublicObject(
   if (policy === undefined || !policyReach(value).isPublic) return false;
   if (await isBlocked('RestrictPublicBuckets', value, rows)) return false;
   // Copy the audit record, so that the simulated decision is not logged as part of the real call.
-  const read = { ...call, ...stranger, account, record: { ...call.record, allowedBy: [] } };
+  const read = { ...call, ...anonymousReader, account, record: { ...call.record, allowedBy: [] } };
   const conditions = (name: string) =>
     name.startsWith(EXISTING_TAG) ? tagValues(tags, name.slice(EXISTING_TAG.length)) : undefined;
   try {

@@ -34,7 +34,7 @@ import {
   type StoredObject,
 } from '../rows.ts';
 import type { S3 } from '../s3.ts';
-import { openHead } from '../stored-object.ts';
+import { openMetadata } from '../stored-object.ts';
 import { commitVersions, VersionChange } from '../versions/version-change.ts';
 import {
   isMarker,
@@ -50,7 +50,7 @@ import { LONG_RUN_ROWS, readLongRuns, recordLongRun } from './long-runs.ts';
 import { History, type Noncurrent } from './version-history.ts';
 
 /** The objects that one commit expires, or the upload that it aborts, for the audit log. */
-export interface Ended {
+export interface LifecycleEvent {
   readonly name: 'ExpireObjects' | 'AbortMultipartUpload';
   readonly rules: readonly string[];
   readonly objects: readonly { readonly key: string; readonly id?: string }[];
@@ -65,7 +65,7 @@ export interface LifecycleParts {
   /** Returns false while the clock may be wrong, or the database may be behind its backup repository. */
   readonly mayDestroy: (now: number) => Promise<boolean>;
   /** Commits a change together with its audit event. */
-  readonly commit: (bucket: StoredBucket, ended: Ended, change: RowsChange) => Promise<void>;
+  readonly commit: (bucket: StoredBucket, ended: LifecycleEvent, change: RowsChange) => Promise<void>;
 }
 
 const EVERY_MS = 3_600_000;
@@ -278,9 +278,9 @@ class BucketRun {
     const { value } = row;
     if (isMarker(value)) return { key, size: undefined, tags: () => ({}) };
     // Up to 1,000 rules may ask for the tags, which are decrypted only once.
-    let opened: ReturnType<typeof openHead> | undefined;
+    let opened: ReturnType<typeof openMetadata> | undefined;
     const tags = async () => {
-      opened ??= openHead(this.#bucket, key, row as StoredObject, this.#parts.s3);
+      opened ??= openMetadata(this.#bucket, key, row as StoredObject, this.#parts.s3);
       return (await opened).head.tags ?? {};
     };
     return { key, size: value.size, tags };
@@ -313,7 +313,7 @@ class BucketRun {
       ended.push(...prepared.found);
     }
     if (changes.length === 0) return;
-    const facts: Ended = {
+    const facts: LifecycleEvent = {
       name: 'ExpireObjects',
       rules: [...new Set(ended.map(({ rule }) => rule))],
       objects: ended.map(({ key, row }) => ({ key, id: versionIdOf(row.value) })),

@@ -9,7 +9,7 @@
  */
 
 import { hash } from 'node:crypto';
-import { statedHeaders } from '../../../../../base/aws/migration.ts';
+import { sourceHeaders } from '../../../../../base/aws/migration.ts';
 import type { AccountId } from '../../../../../base/ids.ts';
 import type { HttpHead } from '../../../../../base/net/http-head.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
@@ -65,12 +65,12 @@ export interface Retrieved extends VersionHistory {
  * Parses the retrieval headers. Returns undefined if the request is not a retrieval. Throws InvalidArgument.
  */
 export function requestedRetrieval(head: HttpHead): Retrieved | undefined {
-  const token = head.get(statedHeaders.retrieval);
+  const token = head.get(sourceHeaders.retrieval);
   if (token === undefined) return undefined;
-  const text = head.get(statedHeaders.history) ?? '';
+  const text = head.get(sourceHeaders.history) ?? '';
   const history = toHistory(text);
-  if (history === undefined || head.get(statedHeaders.source) !== undefined)
-    throw invalidArgument('A retrieval states a history, and no source.', statedHeaders.history, text);
+  if (history === undefined || head.get(sourceHeaders.source) !== undefined)
+    throw invalidArgument('A retrieval states a history, and no source.', sourceHeaders.history, text);
   return { ...history, token };
 }
 

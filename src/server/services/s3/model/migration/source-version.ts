@@ -9,7 +9,7 @@ import {
   type Exposure,
   isSourceName,
   MAX_EXPOSURES,
-  statedHeaders,
+  sourceHeaders,
 } from '../../../../../base/aws/migration.ts';
 import type { HttpHead } from '../../../../../base/net/http-head.ts';
 import type { JsonObject } from '../../../../../base/text/json.ts';
@@ -36,7 +36,7 @@ export interface SourceVersion {
   readonly retrieved: Retrieved | undefined;
 }
 
-const NAMES = Object.values(statedHeaders);
+const NAMES = Object.values(sourceHeaders);
 /** The source that the audit log shows for a retrieved version. It is not a valid name for a real source. */
 const BACKUP = 'the backup';
 const MAX_VERSION_LENGTH = 1024;
@@ -55,7 +55,7 @@ export function requestedSourceVersion(head: HttpHead): SourceVersion | undefine
     if (value === undefined) throw invalidArgument(`The header ${name} is missing or invalid.`, name, text);
     return value;
   };
-  const { source, version, date, after, exposures } = statedHeaders;
+  const { source, version, date, after, exposures } = sourceHeaders;
   const retrieved = requestedRetrieval(head);
   return {
     retrieved,
@@ -115,7 +115,7 @@ export const sourceVersionAudit = (stated: SourceVersion | undefined): JsonObjec
   stated === undefined
     ? {}
     : {
-        [statedHeaders.source]: stated.source,
-        [statedHeaders.version]: stated.version,
-        [statedHeaders.date]: new Date(stated.date).toISOString(),
+        [sourceHeaders.source]: stated.source,
+        [sourceHeaders.version]: stated.version,
+        [sourceHeaders.date]: new Date(stated.date).toISOString(),
       };

@@ -11,7 +11,7 @@ import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { DEFAULT_ALGORITHM, newDigest } from '../../content/digests.ts';
 import type { Checksum } from '../../envelope/manifest.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
-import { encodePartList, type ListedPart, openPartHead, sealPartSums } from '../../envelope/part-list.ts';
+import { encodePartList, type ListedPart, openPartMetadata, sealPartSums } from '../../envelope/part-list.ts';
 import { badDigest, entityTooSmall, invalidPart, invalidRequest } from '../../errors.ts';
 import { digestsFor, wrongChecksum } from '../body-checksums.ts';
 import { bindingOf, type ObjectParts, type StoredBucket } from '../rows.ts';
@@ -191,7 +191,7 @@ async function findParts(
       throw invalidPart(number, etag);
     }
     const { generation, gmac, size } = part.value;
-    const head = openPartHead(objectKey, bindingOf(bucket.id, key, generation), part.value.head);
+    const head = openPartMetadata(objectKey, bindingOf(bucket.id, key, generation), part.value.head);
     const { algorithm } = upload.value.checksum ?? {};
     if (checksum && algorithm !== undefined && checksum.algorithm !== algorithm)
       throw badDigest(

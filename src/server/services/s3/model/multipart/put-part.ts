@@ -7,14 +7,14 @@ import { retryConflicts } from '../../../../platform/database/conflict.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
 import type { Algorithm } from '../../content/digests.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
-import { type PartHead, sealPartHead } from '../../envelope/part-list.ts';
+import { type PartMetadata, sealPartMetadata } from '../../envelope/part-list.ts';
 import { type BodyChecks, digestsFor } from '../body-checksums.ts';
-import { overtaken } from '../early-reply.ts';
+import { superseded } from '../early-reply.ts';
 import { bindingOf, type CopiedFrom } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import { type Body, etagOf, reserveSpace, writeSealed } from '../storage/write.ts';
 import { type PartRow, partTable, type StoredUpload, uploadTable } from './upload-rows.ts';
-import { hasOwnHeadKey, keptAlgorithm, ownHeadKey, partRowId, requireUpload } from './uploads.ts';
+import { hasOwnMetadataKey, keptAlgorithm, ownMetadataKey, partRowId, requireUpload } from './uploads.ts';
 
 export interface PartToPut {
   readonly copied?: CopiedFrom;
@@ -34,7 +34,7 @@ export async function putPart(
   { name, key, bucket }: S3Target,
   call: S3Call,
   s3: S3,
-): Promise<PartHead> {
+): Promise<PartMetadata> {
   const { wrap, checksum: asked } = upload.value;
   using reservation = await reserveSpace(assertDefined(bucket, 'bucket'), payload.length, s3);
   const hasMd5Etag = wrap.by === 's3-root';
@@ -45,18 +45,18 @@ export async function putPart(
   const body = { payload, checks, digests, generation, binding, reservation, ownFile: true };
   const { manifest, checksums, gmac } = await writeSealed(body, objectKey, s3);
   const etag = etagOf(hasMd5Etag ? 'AES256' : 'aws:kms', manifest);
-  const withChecksum = (algorithm: Algorithm | undefined): PartHead => {
+  const withChecksum = (algorithm: Algorithm | undefined): PartMetadata => {
     const checksum = checksums.find((each) => each.algorithm === algorithm);
     return { ...(checksum && { checksum }), etag };
   };
-  const headKey = hasOwnHeadKey(upload)
-    ? await ownHeadKey(assertDefined(bucket, 'bucket'), key, upload, s3)
+  const metadataKey = hasOwnMetadataKey(upload)
+    ? await ownMetadataKey(assertDefined(bucket, 'bucket'), key, upload, s3)
     : objectKey;
   const value: PartRow = {
     ...copied,
     generation,
     gmac,
-    head: sealPartHead(headKey, binding, withChecksum(kept)),
+    head: sealPartMetadata(metadataKey, binding, withChecksum(kept)),
     modified: call.time,
     size: manifest.size,
   };
@@ -91,7 +91,7 @@ async function replacePart(
   const old = await retryConflicts(async () => {
     const open = await requireUpload(target, upload.id.slice(-32), s3.rows);
     // A re-encryption of the bucket has replaced the key that this part was encrypted with.
-    if (open.mac !== upload.mac) throw overtaken();
+    if (open.mac !== upload.mac) throw superseded();
     const stored = await s3.rows.get(partTable, id);
     const content = joinChanges(
       await s3.content.adopt(value.generation),

@@ -12,7 +12,7 @@ import { getPastDamage } from '../../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
 import { type Algorithm, DEFAULT_ALGORITHM } from '../../content/digests.ts';
 import type { ContentStore } from '../../content/store.ts';
-import type { ObjectHead } from '../../envelope/bucket-key.ts';
+import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import { invalidArgument, noSuchUpload } from '../../errors.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
@@ -87,14 +87,14 @@ export async function checkSameKey(upload: StoredUpload, rows: Rows): Promise<vo
 }
 
 /** Decrypts the object metadata that was given to CreateMultipartUpload. */
-export async function uploadHead(
+export async function uploadMetadata(
   bucket: StoredBucket,
   key: string,
   upload: StoredUpload,
   s3: S3,
-): Promise<ObjectHead> {
+): Promise<ObjectMetadata> {
   const bucketKey = await bucketKeyOf(bucket, s3);
-  return bucketKey.openHead(
+  return bucketKey.openMetadata(
     bindingOf(bucket.id, key, idOf(upload)),
     Buffer.from(upload.value.head, 'base64'),
   );
@@ -119,7 +119,7 @@ export function openUpload(
  * Returns the key that encrypts the parts' metadata, which the caller erases. This is the object key, except
  * under SSE-C without checksums: clients complete and list such uploads without sending their key.
  */
-export async function openPartHeadKey(
+export async function openPartMetadataKey(
   use: 'complete' | 'list',
   bucket: StoredBucket,
   key: string,
@@ -127,8 +127,8 @@ export async function openPartHeadKey(
   call: S3Call,
   s3: S3,
 ): Promise<ObjectKey> {
-  if (!hasOwnHeadKey(upload)) return openUploadFor(use, bucket, key, upload, call, s3);
-  return ownHeadKey(bucket, key, upload, s3);
+  if (!hasOwnMetadataKey(upload)) return openUploadFor(use, bucket, key, upload, call, s3);
+  return ownMetadataKey(bucket, key, upload, s3);
 }
 
 /**
@@ -136,17 +136,17 @@ export async function openPartHeadKey(
  * is shown once it is complete. As on S3, there is no default under SSE-C.
  */
 export const keptAlgorithm = (upload: StoredUpload): Algorithm | undefined =>
-  hasOwnHeadKey(upload) ? undefined : (upload.value.checksum?.algorithm ?? DEFAULT_ALGORITHM);
+  hasOwnMetadataKey(upload) ? undefined : (upload.value.checksum?.algorithm ?? DEFAULT_ALGORITHM);
 
 /**
- * Whether the parts' metadata is encrypted with `ownHeadKey` instead of the object key. See
- * `openPartHeadKey`.
+ * Whether the parts' metadata is encrypted with `ownMetadataKey` instead of the object key. See
+ * `openPartMetadataKey`.
  */
-export const hasOwnHeadKey = ({ value }: StoredUpload): boolean =>
+export const hasOwnMetadataKey = ({ value }: StoredUpload): boolean =>
   value.wrap.by === 'customer' && value.checksum === undefined;
 
 /** Derives a key for the metadata of the upload's parts from the bucket key. The caller erases it. */
-export async function ownHeadKey(
+export async function ownMetadataKey(
   bucket: StoredBucket,
   key: string,
   upload: StoredUpload,
@@ -167,7 +167,7 @@ async function openUploadFor(
   s3: S3,
 ): Promise<ObjectKey> {
   const opener = { caller, signature, use, customerKey };
-  const { context } = await uploadHead(bucket, key, upload, s3);
+  const { context } = await uploadMetadata(bucket, key, upload, s3);
   return openKey({ generation: idOf(upload), wrap: upload.value.wrap, context }, bucket, key, opener, s3);
 }
 

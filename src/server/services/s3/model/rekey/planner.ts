@@ -14,7 +14,7 @@
 
 import type { CurrentMaterial } from '../../../../platform/service/data-keys.ts';
 import type { BulkClaim } from '../../../../platform/service/platform.ts';
-import type { ObjectHead } from '../../envelope/bucket-key.ts';
+import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
 import type { S3Action } from '../effects.ts';
 import { contextOf, encryptionConditions } from '../encryption.ts';
@@ -36,9 +36,9 @@ export interface Candidate extends Pick<ObjectRow, 'earlier' | 'lock' | 'modifie
   readonly isUpload: boolean;
   /** Whether an attacker may have unwrapped this upload's key during a compromise that has since ended. */
   readonly isKeyStolen?: boolean;
-  readonly head: ObjectHead;
+  readonly head: ObjectMetadata;
   /** The encrypted metadata as it is stored, in base64. */
-  readonly sealedHead: string;
+  readonly sealedMetadata: string;
 }
 
 /** The encryption and the key material that a version should have. */
@@ -120,13 +120,13 @@ export class Planner {
     return { encryption: { algorithm, key: material.keyArn, bucketKey }, material };
   }
 
-  async #isAt({ wrap, earlier, sealedHead }: Candidate, { material }: Destination): Promise<boolean> {
+  async #isAt({ wrap, earlier, sealedMetadata }: Candidate, { material }: Destination): Promise<boolean> {
     const { bucket, s3 } = this.#rekey;
     // UpdateObjectEncryption only rewraps the object key, so the holders of the earlier KMS key may still
     // have it.
     if (earlier.some(({ isRewrapped }) => isRewrapped)) return false;
     const bucketKey = await bucketKeyOf(bucket, s3);
-    if (bucketKey.numberOf(Buffer.from(sealedHead, 'base64')) !== bucketKey.newest) return false;
+    if (bucketKey.numberOf(Buffer.from(sealedMetadata, 'base64')) !== bucketKey.newest) return false;
     const byRoot = wrap.by === 's3-root' ? wrap : wrap.by === 'kms' ? wrap.outer : undefined;
     if (byRoot && byRoot.root !== (await s3.keys.currentRoot(bucket.value.account))) return false;
     if (wrap.by !== 'kms') return material === undefined;

@@ -46,7 +46,7 @@ export interface Write {
  * Rejects with SlowDown, which clients retry, if a pass that would re-encrypt this object began during the
  * write.
  */
-export async function checkNotOvertaken(write: Write, bucket: StoredBucket, call: S3Call, s3: S3) {
+export async function checkNotSuperseded(write: Write, bucket: StoredBucket, call: S3Call, s3: S3) {
   if (bucket.value.rekeys?.passes === write.before.value.rekeys?.passes) return;
   if (isUnderWantedKey(write, bucket) && (await hasNewestMaterial(write, bucket, call, s3))) return;
   throw new RestXmlError(503, 'SlowDown', 'The bucket got a new key during the upload. Please try again.');

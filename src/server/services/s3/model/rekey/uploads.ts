@@ -13,7 +13,7 @@ import { isConflict, retryConflicts } from '../../../../platform/database/confli
 import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
-import { openPartHead, sealPartHead } from '../../envelope/part-list.ts';
+import { openPartMetadata, sealPartMetadata } from '../../envelope/part-list.ts';
 import { inheritKeys } from '../earlier-keys.ts';
 import { newLock } from '../lock.ts';
 import {
@@ -24,7 +24,14 @@ import {
   type StoredUpload,
   uploadTable,
 } from '../multipart/upload-rows.ts';
-import { idOf, numberOf, PARTS_MAX, parseUploadName, partRowId, uploadHead } from '../multipart/uploads.ts';
+import {
+  idOf,
+  numberOf,
+  PARTS_MAX,
+  parseUploadName,
+  partRowId,
+  uploadMetadata,
+} from '../multipart/uploads.ts';
 import { bindingOf } from '../rows.ts';
 import { requireBackupSpace } from '../storage/bulk-work.ts';
 import { bucketKeyOf } from '../stored-object.ts';
@@ -76,8 +83,8 @@ async function planUpload(
   planner: Planner,
   { bucket, s3 }: Rekey,
 ): Promise<Planned | 'unchanged'> {
-  const head = await uploadHead(bucket, key, upload, s3);
-  const { created: modified, head: sealedHead } = upload.value;
+  const head = await uploadMetadata(bucket, key, upload, s3);
+  const { created: modified, head: sealedMetadata } = upload.value;
   const lock = newLock(bucket.value.lock, upload.value.lock, s3.clock.now());
   const { since, accounts } = exposureOf(upload.value, bucket.value.account);
   const candidate = {
@@ -90,7 +97,7 @@ async function planUpload(
     earlier: [],
     modified,
     head,
-    sealedHead,
+    sealedMetadata,
   };
   const destination = await planner.plan(candidate);
   return destination === undefined ? 'unchanged' : { upload, candidate, destination };
@@ -113,7 +120,9 @@ async function rekeyUpload(planned: Planned, planner: Planner, rekey: Rekey): Pr
     // Reusing the nonce is safe here: the metadata is unchanged, so the same bucket key yields the same
     // ciphertext.
     const bucketKey = await bucketKeyOf(bucket, s3);
-    const head = bucketKey.sealHead(bindingOf(bucket.id, key, uploadId), candidate.head).toString('base64');
+    const head = bucketKey
+      .sealMetadata(bindingOf(bucket.id, key, uploadId), candidate.head)
+      .toString('base64');
     /** The new rows, by the generation of the old part. */
     const encrypted = new Map<string, PartRow>();
     const attempt = async (): Promise<void> => {
@@ -157,14 +166,14 @@ async function encryptPart(
   content: NewContent,
   { bucket, s3 }: Rekey,
 ): Promise<PartRow> {
-  const head = openPartHead(keys.from, bindingOf(bucket.id, key, value.generation), value.head);
+  const head = openPartMetadata(keys.from, bindingOf(bucket.id, key, value.generation), value.head);
   const { generation, gmac } = await content.reencrypt('part', value, keys, s3.content.newName());
   return {
     ...value,
     earlier: inheritKeys('rekey', { earlier: value.earlier ?? [], wrap }, bucket, s3.clock.now()),
     generation,
     gmac,
-    head: sealPartHead(keys.to, bindingOf(bucket.id, key, generation), head),
+    head: sealPartMetadata(keys.to, bindingOf(bucket.id, key, generation), head),
   };
 }
 

@@ -19,8 +19,8 @@ import type { ObjectParts, ObjectRow, StoredObject } from '../rows.ts';
 import { backupNotReady } from '../storage/bulk-work.ts';
 import type { Contents } from '../storage/storage-reclaimer.ts';
 import type { SealedContent } from '../storage/write.ts';
-import { openHead, readPartList } from '../stored-object.ts';
-import { sealChangedHead } from '../versions/change-metadata.ts';
+import { openMetadata, readPartList } from '../stored-object.ts';
+import { sealChangedMetadata } from '../versions/change-metadata.ts';
 import { findVersion } from '../versions/find-version.ts';
 import { tableOfRow } from '../versions/version-change.ts';
 import { VersionReader } from '../versions/version-reader.ts';
@@ -185,9 +185,9 @@ class VersionPage implements Disposable {
 
   async #candidateOf({ key, row }: Version): Promise<Candidate> {
     const { bucket, s3 } = this.#rekey;
-    const { head } = await openHead(bucket, key, row, s3);
+    const { head } = await openMetadata(bucket, key, row, s3);
     const version = bucket.value.versioning && versionIdOf(row.value);
-    return { ...row.value, key, version, head, sealedHead: row.value.head, isUpload: false };
+    return { ...row.value, key, version, head, sealedMetadata: row.value.head, isUpload: false };
   }
 
   async #encryptVersion(planned: Planned): Promise<Encrypted> {
@@ -251,7 +251,7 @@ class VersionPage implements Disposable {
     const { place: _, ...kept } = row.value;
     const { generation, gmac, packed } = sealed;
     // A retry may encrypt different metadata, so each attempt uses a new id, and with it a new derived key.
-    const head = await sealChangedHead(bucket, key, candidate.head, s3);
+    const head = await sealChangedMetadata(bucket, key, candidate.head, s3);
     const value: ObjectRow = {
       ...kept,
       ...head,

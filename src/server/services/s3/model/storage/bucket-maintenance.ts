@@ -20,13 +20,13 @@ const COLLECT_EVERY_MS = 3_600_000;
 /** The delay before a collection is retried if the backup did not allow deletions yet. */
 const RETRY_COLLECTION_MS = 30_000;
 
-export type UpkeepParts = Pick<Platform, 'rows' | 'clock' | 'guard' | 'log' | 'backup' | 'live'>;
+export type BucketMaintenanceParts = Pick<Platform, 'rows' | 'clock' | 'guard' | 'log' | 'backup' | 'live'>;
 
 /**
  * Runs a probe or a garbage collection every few seconds. The public fields are only for monitoring:
  * deletions depend only on the database and on the ownership marker in the bucket.
  */
-export class BucketUpkeep {
+export class BucketMaintenance {
   /** Why the last probe or collection failed. */
   failure: string | undefined;
   /**
@@ -35,7 +35,7 @@ export class BucketUpkeep {
    */
   dispute: string | undefined;
   readonly #bucket: ContentBucket;
-  readonly #parts: UpkeepParts;
+  readonly #parts: BucketMaintenanceParts;
   readonly #ownership: Ownership;
   #timer: NodeJS.Timeout | undefined;
   #work: Promise<void> = Promise.resolve();
@@ -43,7 +43,7 @@ export class BucketUpkeep {
   #term: Term | undefined;
   #isStopped = false;
 
-  constructor(bucket: ContentBucket, ownership: Ownership, parts: UpkeepParts) {
+  constructor(bucket: ContentBucket, ownership: Ownership, parts: BucketMaintenanceParts) {
     this.#bucket = bucket;
     this.#parts = parts;
     this.#ownership = ownership;

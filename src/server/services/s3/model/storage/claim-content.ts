@@ -53,7 +53,7 @@ export async function claimFolder(rows: Rows, data: string): Promise<void> {
  * BucketError that describes the problem.
  *
  * An outage of a bucket that is already claimed does not stop the server from starting, because KMS does not
- * need the bucket. BucketUpkeep reports the outage.
+ * need the bucket. BucketMaintenance reports the outage.
  */
 export async function claimBucket(
   bucket: ContentBucket,

@@ -4,11 +4,11 @@
  */
 
 import { randomBytes } from '../../../../../base/crypto/random.ts';
-import type { ObjectHead } from '../../envelope/bucket-key.ts';
+import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
 import type { ObjectName } from '../names.ts';
 import { bindingOf, type ObjectRow, type StoredBucket, type StoredObject } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
-import { bucketKeyOf, openHead } from '../stored-object.ts';
+import { bucketKeyOf, openMetadata } from '../stored-object.ts';
 import { changeObject } from './version-change.ts';
 
 const ID_SIZE = 16;
@@ -17,28 +17,28 @@ const ID_SIZE = 16;
  * Encrypts new metadata for an existing object. The encryption key is derived from an id and may be used only
  * once, so the metadata gets a new random `headId`.
  */
-export async function sealChangedHead(
+export async function sealChangedMetadata(
   bucket: StoredBucket,
   key: string,
-  head: ObjectHead,
+  head: ObjectMetadata,
   s3: S3,
 ): Promise<Required<Pick<ObjectRow, 'head' | 'headId'>>> {
   const headId = randomBytes(ID_SIZE).toString('hex');
   const bucketKey = await bucketKeyOf(bucket, s3);
-  return { head: bucketKey.sealHead(bindingOf(bucket.id, key, headId), head).toString('base64'), headId };
+  return { head: bucketKey.sealMetadata(bindingOf(bucket.id, key, headId), head).toString('base64'), headId };
 }
 
 /** Merges `changed` into an object's metadata, and commits the row. Throws like `requireObject`. */
-export function changeHead(
+export function changeMetadata(
   bucket: StoredBucket,
   name: ObjectName,
-  changed: Partial<ObjectHead>,
+  changed: Partial<ObjectMetadata>,
   call: S3Call,
   s3: S3,
 ): Promise<ObjectRow> {
   const change = async (object: StoredObject): Promise<ObjectRow> => {
-    const { head } = await openHead(bucket, name.key, object, s3);
-    return { ...object.value, ...(await sealChangedHead(bucket, name.key, { ...head, ...changed }, s3)) };
+    const { head } = await openMetadata(bucket, name.key, object, s3);
+    return { ...object.value, ...(await sealChangedMetadata(bucket, name.key, { ...head, ...changed }, s3)) };
   };
   return changeObject(bucket, name, change, call, s3);
 }

@@ -13,10 +13,10 @@ import { objectTable, type StoredBucket, type VersionRows } from '../rows.ts';
 import { LAST_ORDER, type MarkerRow, orderOfRowId, type StoredVersion, versionIdAt } from './version-rows.ts';
 
 /** Whether the row is the placeholder for a damaged row. */
-export const isStandIn = ({ mac }: StoredVersion): boolean => mac === '';
+export const isPlaceholder = ({ mac }: StoredVersion): boolean => mac === '';
 
 /** Returns a view of the database with placeholders for damaged rows. It MUST be used only for listings. */
-export function withStandIns(rows: Rows, bucket: StoredBucket): VersionRows {
+export function withPlaceholders(rows: Rows, bucket: StoredBucket): VersionRows {
   const currentOrder = bucket.value.versioning === undefined ? undefined : LAST_ORDER;
   function shown<T>({ name }: Table<T>, row: Stored<T> | DamagedRow): Stored<T> {
     if (!isDamaged(row)) return row;

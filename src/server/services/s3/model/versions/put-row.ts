@@ -9,7 +9,7 @@ import { isDiskFull } from '../../../../../base/outage.ts';
 import { isRefusedCommit } from '../../../../platform/api/errors.ts';
 import { retryConflicts } from '../../../../platform/database/conflict.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
-import type { ObjectHead } from '../../envelope/bucket-key.ts';
+import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
 import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
 import { conditionalConflict, noSuchBucket, noSuchKey } from '../../errors.ts';
 import { checkWrite, type WriteConditions } from '../conditions.ts';
@@ -19,7 +19,7 @@ import { prepareCopy } from '../migration/copy-marks.ts';
 import type { SourceVersion } from '../migration/source-version.ts';
 import type { Joined } from '../multipart/join-parts.ts';
 import { partTable, uploadTable } from '../multipart/upload-rows.ts';
-import { checkNotOvertaken } from '../rekey/superseded-write.ts';
+import { checkNotSuperseded } from '../rekey/superseded-write.ts';
 import {
   attributesOf,
   bindingOf,
@@ -33,13 +33,13 @@ import {
 } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import { discard, type WrittenContent } from '../storage/write.ts';
-import { bucketKeyOf, openHead } from '../stored-object.ts';
+import { bucketKeyOf, openMetadata } from '../stored-object.ts';
 import { commitVersions, VersionChange } from './version-change.ts';
 import { versionIdOf } from './version-rows.ts';
 
 export interface ObjectToPut {
   readonly written: WrittenContent;
-  readonly head: ObjectHead;
+  readonly head: ObjectMetadata;
   readonly copied?: CopiedFrom;
   /** Set if the write copies a version from the source of a migration. */
   readonly sourceVersion?: SourceVersion | undefined;
@@ -104,11 +104,11 @@ async function replaceRow(
   // Members are in sorted order, which canonical-json.ts encodes faster.
   const { checksum } = multipart ?? manifest;
   const described = { ...(checksum && { checksum: kindOf(checksum) }), ...head };
-  const sealed = await sealedHead(bucket, key, generation, described, s3);
+  const sealed = await sealedMetadata(bucket, key, generation, described, s3);
   const wrap = await written.wrap;
   // A multipart upload needs no such check: it has a row from the start, so a re-encryption finds it.
   if (!multipart)
-    await checkNotOvertaken({ key, wrap, context: head.context, before: known }, bucket, call, s3);
+    await checkNotSuperseded({ key, wrap, context: head.context, before: known }, bucket, call, s3);
   const lock = newLock(bucket.value.lock, asked, call.time);
   const uploadRemoval = multipart
     ? joinChanges(uploadTable.delete(multipart.upload), multipart.unchanged.map(partTable.delete))
@@ -199,13 +199,19 @@ async function checkConditions(
   s3: S3,
 ): Promise<void> {
   if (conditions.ifMatch === undefined && conditions.ifNoneMatch === undefined) return;
-  const etag = old && (await openHead(bucket, key, old, s3)).head.etag;
+  const etag = old && (await openMetadata(bucket, key, old, s3)).head.etag;
   checkWrite(conditions, etag, () => noSuchKey(key));
 }
 
 const kindOf = ({ value: _, ...kind }: Checksum): ChecksumKind => kind;
 
-async function sealedHead(bucket: StoredBucket, key: string, generation: string, head: ObjectHead, s3: S3) {
+async function sealedMetadata(
+  bucket: StoredBucket,
+  key: string,
+  generation: string,
+  head: ObjectMetadata,
+  s3: S3,
+) {
   const bucketKey = await bucketKeyOf(bucket, s3);
-  return bucketKey.sealHead(bindingOf(bucket.id, key, generation), head).toString('base64');
+  return bucketKey.sealMetadata(bindingOf(bucket.id, key, generation), head).toString('base64');
 }

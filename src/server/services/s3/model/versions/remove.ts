@@ -9,7 +9,7 @@ import { prepareCopy, prepareRewind } from '../migration/copy-marks.ts';
 import type { SourceVersion } from '../migration/source-version.ts';
 import { lastModifiedOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
-import { openHead } from '../stored-object.ts';
+import { openMetadata } from '../stored-object.ts';
 import { findVersion } from './find-version.ts';
 import { commitVersions, VersionChange } from './version-change.ts';
 import { isMarker, isObject, NULL_VERSION, type StoredVersion, versionIdOf } from './version-rows.ts';
@@ -179,7 +179,7 @@ async function obstacleTo(
     if (await isLocked(row.value, bypasses, s3)) return lockedObject();
   if (!isConditional(removal)) return undefined;
   if (row === undefined || !isObject(row)) return noSuchKey(removal.key);
-  const { head } = await openHead(bucket, removal.key, row, s3);
+  const { head } = await openMetadata(bucket, removal.key, row, s3);
   const failed = failedCondition(removal, {
     size: row.value.size,
     modified: lastModifiedOf(row.value),

@@ -22,7 +22,7 @@ import {
   type StoredObject,
 } from '../../model/rows.ts';
 import type { S3, S3Call, S3Target, SupportedHeaders } from '../../model/s3.ts';
-import { type ObjectWithHead, openObject, useObject } from '../../model/stored-object.ts';
+import { type ObjectWithMetadata, openObject, useObject } from '../../model/stored-object.ts';
 import { versionIdOf } from '../../model/versions/version-rows.ts';
 import { parseVersionId } from './object-read.ts';
 
@@ -72,7 +72,7 @@ function decode(path: string, text: string): string {
 }
 
 export interface OpenSource {
-  readonly source: ObjectWithHead;
+  readonly source: ObjectWithMetadata;
   /** The source's plaintext. The caller MUST close it. */
   readonly content: Content;
 }

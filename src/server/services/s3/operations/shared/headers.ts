@@ -2,7 +2,7 @@
 
 import type { HttpHead } from '../../../../../base/net/http-head.ts';
 import { decodeWords, encodeWords } from '../../../../platform/api/rest-xml/encoded-words.ts';
-import type { ObjectHead } from '../../envelope/bucket-key.ts';
+import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
 import { invalidArgument, metadataTooLarge } from '../../errors.ts';
 import { parseTagHeader, TAGGING } from '../../model/tags.ts';
 import { isHeaderValue, type S3Request } from './request.ts';
@@ -22,7 +22,7 @@ const META = 'x-amz-meta-';
 const METADATA_BYTES = 2048;
 const DEFAULT_TYPE = 'binary/octet-stream';
 
-export type KeptHeaders = Pick<ObjectHead, 'headers' | 'metadata' | 'storageClass' | 'tags'>;
+export type KeptHeaders = Pick<ObjectMetadata, 'headers' | 'metadata' | 'storageClass' | 'tags'>;
 
 /** The storage classes whose objects can be read without a restore. */
 export const storageClasses = [
@@ -35,7 +35,7 @@ export const storageClasses = [
 ];
 
 /** Converts a supported value of `x-amz-storage-class` to object metadata. STANDARD is not stored. */
-export function keptStorageClass(header = 'STANDARD'): Pick<ObjectHead, 'storageClass'> {
+export function keptStorageClass(header = 'STANDARD'): Pick<ObjectMetadata, 'storageClass'> {
   const storageClass = header.toUpperCase();
   return storageClass === 'STANDARD' ? {} : { storageClass };
 }

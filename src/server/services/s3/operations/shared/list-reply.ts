@@ -7,7 +7,7 @@ import { checksumKindXml } from '../../model/body-checksums.ts';
 import type { Listing } from '../../model/listing.ts';
 import { lastModifiedOf, type StoredBucket } from '../../model/rows.ts';
 import type { S3 } from '../../model/s3.ts';
-import { openHead } from '../../model/stored-object.ts';
+import { openMetadata } from '../../model/stored-object.ts';
 import { storageClassOf } from './headers.ts';
 import { countParameter, type S3Request } from './request.ts';
 
@@ -89,7 +89,7 @@ export async function listReply(
       Contents.push({ Key: encode(key), LastModified: xmlTime(0), ...DAMAGED_OBJECT, Owner });
       continue;
     }
-    const { head } = await openHead(bucket, key, row, s3);
+    const { head } = await openMetadata(bucket, key, row, s3);
     const checksum = head.checksum && checksumKindXml(head.checksum);
     // Avoid spread syntax here: it would take a tenth of the time of a listing.
     Contents.push({

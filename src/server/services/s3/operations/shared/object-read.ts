@@ -9,7 +9,7 @@ import { encryptionReply } from '../../model/encryption.ts';
 import { parsePartNumber } from '../../model/multipart/uploads.ts';
 import { lastModifiedOf, type ObjectRow, type StoredBucket } from '../../model/rows.ts';
 import type { S3, SupportedHeaders } from '../../model/s3.ts';
-import { type ObjectWithHead, partListOf } from '../../model/stored-object.ts';
+import { type ObjectWithMetadata, partListOf } from '../../model/stored-object.ts';
 import { isVersionId, type VersionRow, versionIdOf } from '../../model/versions/version-rows.ts';
 import { contentReply, metadataReply, overrideParameters } from './headers.ts';
 import { parseRange } from './ranges.ts';
@@ -81,7 +81,7 @@ export async function rangeOfPart(
   { part }: ObjectReadRequest,
   bucket: StoredBucket,
   key: string,
-  { row }: ObjectWithHead,
+  { row }: ObjectWithMetadata,
   s3: S3,
 ): Promise<Range | undefined> {
   if (part === undefined) return undefined;
@@ -111,7 +111,7 @@ export interface ObjectReply {
 export function objectReply(
   { request }: ObjectReadRequest,
   bucket: StoredBucket,
-  { row, head: about }: ObjectWithHead,
+  { row, head: about }: ObjectWithMetadata,
   now: number,
   part?: Range,
 ): ObjectReply {
