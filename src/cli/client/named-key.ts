@@ -5,13 +5,12 @@
 import { rm } from 'node:fs/promises';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { assertDefined } from '../../base/ids.ts';
-import { type TaskResult } from '../commands/custody/task-result.ts';
 import { readState, writeState } from '../installation/user-state.ts';
 import { Failure } from '../terminal/failure.ts';
 import { recordChange } from '../terminal/partial-changes.ts';
 import type { ApiClient } from './api-client.ts';
 import { commandLine } from './command-line.ts';
-import { ignoreError, showStep, withTaskLock } from './task.ts';
+import { ignoreError, showStep, type TaskResult, withTaskLock } from './task.ts';
 
 export type Key = kms.KeyMetadata;
 

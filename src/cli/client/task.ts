@@ -88,3 +88,11 @@ export async function allPages<T>(
     marker = next;
   }
 }
+
+export interface TaskResult {
+  /** Printed with `--json`. */
+  readonly data: object;
+  readonly text: string;
+  /** The resource for which the custody summary (who can read it) is printed. */
+  readonly subject: string;
+}

@@ -4,15 +4,8 @@ import { hasProfileVariable, profileNameOf } from '../../../base/aws/profiles/re
 import { messageOf } from '../../../base/errors.ts';
 import { loadProfile } from '../../client/api-profile.ts';
 import type { TaskOptions } from '../../client/task.ts';
+import { type TaskResult } from '../../client/task.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
-
-export interface TaskResult {
-  /** Printed with `--json`. */
-  readonly data: object;
-  readonly text: string;
-  /** The resource for which the custody summary (who can read it) is printed. */
-  readonly subject: string;
-}
 
 /**
  * Prints a task's result, and one line about who can read the resource. The task is done, so a failure to get

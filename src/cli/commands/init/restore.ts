@@ -42,6 +42,7 @@ import {
   serviceSteps,
   userSteps,
 } from '../../setup/steps.ts';
+import { readProgress } from '../../setup/stolen-restore-progress.ts';
 import { selectCommands, showSharedDisks, startCommand } from '../../setup/summary.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printNotice, quoteForShell } from '../../terminal/output.ts';
@@ -53,7 +54,6 @@ import { connectToRestore } from '../backup/restore.ts';
 import { fetchKey } from '../machine/add.ts';
 import { adoptKeys, type Codes } from './enrollments.ts';
 import { draftRestore, planRestore, type RestorePlan } from './restore-plan.ts';
-import { readProgress } from './stolen/progress.ts';
 
 export interface RestoreOptions {
   readonly isDryRun: boolean;

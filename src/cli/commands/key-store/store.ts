@@ -4,11 +4,10 @@ import * as kms from '../../../base/aws/shapes/kms.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
-import { allPages, ignoreError, poll, showStep } from '../../client/task.ts';
+import { allPages, ignoreError, poll, showStep, type TaskResult } from '../../client/task.ts';
 import { requireClusterId } from '../../hsm-client/cluster-profile.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
-import { type TaskResult } from '../custody/task-result.ts';
 
 export type DescribedKeyStore = kms.CustomKeyStoresListEntry & {
   readonly CustomKeyStoreId: string;

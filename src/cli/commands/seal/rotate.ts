@@ -9,10 +9,10 @@ import type { OperatorOutput } from '../../../server/platform/service/operator/a
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator, callOperatorIfRunning } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
+import { describeUnfinishedRestore } from '../../setup/stolen-restore-progress.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { describeSecuring, findStepsTarget } from '../account/recovery-steps.ts';
-import { describeUnfinishedRestore } from '../init/stolen/progress.ts';
 import { permitForServer, withPermitOption } from './permit-option.ts';
 import { waitForRenewal } from './renewal.ts';
 import { showChanged } from './show.ts';

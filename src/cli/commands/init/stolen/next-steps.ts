@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import { loginLine } from '../../../../server/operator/tls/login-line.ts';
 import type { Layout } from '../../../installation/layout.ts';
+import type { Progress } from '../../../setup/stolen-restore-progress.ts';
 import { hasSystemd, showSharedDisks, startCommand } from '../../../setup/summary.ts';
 import { EXIT_INCOMPLETE } from '../../../terminal/failure.ts';
 import { print, quoteForShell } from '../../../terminal/output.ts';
 import { describeSecuring } from '../../account/recovery-steps.ts';
 import { describeLockedKeyStores } from '../../backup/promote.ts';
 import type { RestorePlan } from '../restore-plan.ts';
-import type { Progress } from './progress.ts';
 import { rootProfileOf } from './recovery-update.ts';
 import type { Completion, Pause } from './secure-server.ts';
 

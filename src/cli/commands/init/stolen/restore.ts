@@ -12,7 +12,8 @@
  * 3. The server is promoted onto an empty repository, and its seal is rotated.
  * 4. Only then are new access keys created, because the stolen seal would open earlier ones.
  *
- * Every step can be repeated, and the same command continues after an interruption (progress.ts).
+ * Every step can be repeated, and the same command continues after an interruption
+ * (cli/setup/stolen-restore-progress.ts).
  */
 
 import { existsSync } from 'node:fs';
@@ -27,6 +28,7 @@ import { whileServing } from '../../../setup/child-commands.ts';
 import type { Answers } from '../../../setup/questions.ts';
 import { namesIn, writtenFolders } from '../../../setup/service.ts';
 import { listStep, runStep, runSteps } from '../../../setup/steps.ts';
+import { type Progress, readProgress, saveProgress } from '../../../setup/stolen-restore-progress.ts';
 import { confirm } from '../../../terminal/confirm.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { print } from '../../../terminal/output.ts';
@@ -42,7 +44,6 @@ import {
 import { draftRestore, planRestore, type RestoreDraft, type RestorePlan, refusal } from '../restore-plan.ts';
 import { canStart, isRunning, startService } from '../start-service.ts';
 import { repeatCommand, showCompletion, showPause } from './next-steps.ts';
-import { type Progress, readProgress, saveProgress } from './progress.ts';
 import { describeRecoveryFolder } from './review.ts';
 import { selectSeal } from './seals.ts';
 import { findStolenSecrets } from './secrets.ts';

@@ -4,8 +4,8 @@
  * cannot find out again. Whether the server is promoted, or its seal rotated, is always asked of the server.
  */
 import { mkdir } from 'node:fs/promises';
-import { readFileIfExists, replaceFileDurably } from '../../../../base/files/durable-file.ts';
-import { filesBeside, type Layout } from '../../../installation/layout.ts';
+import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
+import { filesBeside, type Layout } from '../installation/layout.ts';
 
 export interface Progress {
   /** Random, so that the attacker cannot have put it into the recovery folder. */
