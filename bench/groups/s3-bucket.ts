@@ -1,5 +1,5 @@
 /** The bucket that the S3 benchmarks use. */
-import { type Message, type Target } from '../harness/requests.ts';
+import type { Message, Target } from '../harness/requests.ts';
 
 /** A bucket on one of the servers, with the headers that select the encryption of its objects. */
 export interface Bucket {

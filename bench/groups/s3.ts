@@ -14,7 +14,7 @@ import { s3Message, send, wireRequest } from '../harness/requests.ts';
 import { logProgress, type Workbench } from '../harness/workbench.ts';
 import { makeKey } from '../harness/workload.ts';
 import type { Group, Subject, Trial } from './group.ts';
-import { type Bucket } from './s3-bucket.ts';
+import type { Bucket } from './s3-bucket.ts';
 import { listTrial } from './s3-lists.ts';
 
 const SYNCED = plainSynced.name;

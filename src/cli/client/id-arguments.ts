@@ -44,8 +44,9 @@ async function findAccountId(
   loadClient: LoadClient,
 ): Promise<string> {
   if (parseAccountId(given) !== undefined) return given;
-  const { askServer } = await loadClient();
-  const listed = data && !profile && !endpointUrl ? await askServer(data, 'ListAccounts', {}) : undefined;
+  const { callOperatorIfRunning } = await loadClient();
+  const listed =
+    data && !profile && !endpointUrl ? await callOperatorIfRunning(data, 'ListAccounts', {}) : undefined;
   if (listed === undefined)
     throw new Failure(
       `Give the twelve digits of ${given}. Only the operator of a running server can use names.`,

@@ -1,6 +1,6 @@
 /** Decrypts the shares of a seal's quorum with a share holder's age key. */
 import { decryptWithIdentities } from '../../base/crypto/age.ts';
-import { type SealState } from '../../keys/seal/state.ts';
+import type { SealState } from '../../keys/seal/state.ts';
 import { Failure } from '../terminal/failure.ts';
 
 export const WITH_AGE = 'lockholm seal share NAME | age --decrypt -i KEY-FILE | lockholm seal unseal';

@@ -17,7 +17,7 @@ import { type Clients, clientsOf } from './clients.ts';
 import { CustomerCa } from './customer-ca.ts';
 import { TenantCluster } from './hsm-cluster.ts';
 import { connectedStore, disconnect } from './key-store.ts';
-import { type Secret } from './secret.ts';
+import type { Secret } from './secret.ts';
 
 /** The customer's account on one server of the provider. */
 export interface Tenant {

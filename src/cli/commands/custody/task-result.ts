@@ -3,8 +3,7 @@ import { existsSync } from 'node:fs';
 import { hasProfileVariable, profileNameOf } from '../../../base/aws/profiles/resolve.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { loadProfile } from '../../client/api-profile.ts';
-import type { TaskOptions } from '../../client/task.ts';
-import { type TaskResult } from '../../client/task.ts';
+import type { TaskOptions, TaskResult } from '../../client/task.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 
 /**

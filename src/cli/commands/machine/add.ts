@@ -191,17 +191,8 @@ export function registerAdd(machine: Command): void {
     .option('--provider-law <laws>', 'the jurisdiction of that provider')
     .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
     .action(async (text, options) => {
-      const {
-        keyFile,
-        zones,
-        account,
-        holder,
-        holderJurisdiction,
-        provider,
-        providerLaw,
-        config: flag,
-      } = options;
-      const holders = { holder, 'holder-law': holderJurisdiction, provider, 'provider-law': providerLaw };
+      const { keyFile, zones, account, holder, holderLaw, provider, providerLaw, config: flag } = options;
+      const holders = { holder, 'holder-law': holderLaw, provider, 'provider-law': providerLaw };
       if (text !== OFF_SITE_BACKUP && Object.values(holders).some((value) => value !== undefined))
         throw refusal(`--holder, --provider and their laws are only for machine add ${OFF_SITE_BACKUP}.`);
       // The operator types these words. If a code chose the role, a hostile machine could choose any role.

@@ -232,14 +232,14 @@ function policyNotice(
 }
 
 const resultLines = (
-  { Point: RecoveryPoint, Versions, Bytes, CreatedBucket, Expires, ExpiringRule }: Retrieved,
+  { Point, Versions, Bytes, CreatedBucket, Expires, ExpiringRule }: Retrieved,
   { ToBucket }: RetrievalInput,
   { groups, isIncomplete }: Problems,
 ): readonly string[] => [
   ...(CreatedBucket
     ? [`Created ${ToBucket}, with the old versioning and default key, and no other setting.`]
     : []),
-  `Recovered ${counted(Versions, 'version or delete marker', 'versions and delete markers')} (${readableSize(Bytes)}) into ${ToBucket}, from the recovery point of ${RecoveryPoint}.`,
+  `Recovered ${counted(Versions, 'version or delete marker', 'versions and delete markers')} (${readableSize(Bytes)}) into ${ToBucket}, from the recovery point of ${Point}.`,
   ...(Expires === undefined
     ? []
     : [
