@@ -28,7 +28,7 @@ export interface LoadRequest {
 }
 
 /** The parameters shared by bench/hsm-load.ts and bench/softhsm-load.ts. */
-export interface CipherWork extends Span {
+interface CipherWork extends Span {
   readonly operation: 'Encrypt' | 'Decrypt';
   readonly plaintextBytes: number;
 }

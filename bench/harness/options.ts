@@ -1,7 +1,7 @@
 /** The benchmark's options. */
 import { parseArgs } from 'node:util';
 
-export const operationNames = [
+const operationNames = [
   'Encrypt',
   'Decrypt',
   'GenerateDataKey',
@@ -28,7 +28,7 @@ export const operationNames = [
 export type OperationName = (typeof operationNames)[number];
 
 /** Names of payload sizes, for groups that have more than one. */
-export const sizeNames = ['small', 'medium', 'large', 'huge'] as const;
+const sizeNames = ['small', 'medium', 'large', 'huge'] as const;
 export type SizeName = (typeof sizeNames)[number];
 
 export interface Options {

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { call, type Input, kmsRequest, type Target, textIn } from './requests.ts';
 
 export const kmsOperations = ['Encrypt', 'Decrypt', 'GenerateDataKey'] as const;
-export type KmsOperation = (typeof kmsOperations)[number];
+type KmsOperation = (typeof kmsOperations)[number];
 
 const REQUESTS = 64;
 export const PLAINTEXT_BYTES = 64;

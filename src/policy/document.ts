@@ -43,7 +43,7 @@ export interface Values {
   readonly values: readonly string[];
 }
 
-export type PrincipalKind = 'AWS' | 'Service' | 'Federated' | 'CanonicalUser';
+type PrincipalKind = 'AWS' | 'Service' | 'Federated' | 'CanonicalUser';
 
 export interface Principals {
   readonly not: boolean;

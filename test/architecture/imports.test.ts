@@ -149,7 +149,7 @@ test('an import against the layout is refused', () => {
     ['server/services/kms/keys.ts', 'keys/seal/file/file.ts'],
     ['server/services/kms/keys.ts', 'keys/algorithms/key-wrap.ts'],
     ['server/services/kms/keys.ts', 'keys/hsm/users/users.ts'],
-    ['server/services/kms/keys.ts', '../test/house/source.ts'],
+    ['server/services/kms/keys.ts', '../test/architecture/source.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/tokens.ts'],
     ['keys/engine/x.ts', 'keys/hsm/protocol/messages.ts'],
     ['server/platform/database/x.ts', 'server/services/kms/index.ts'],

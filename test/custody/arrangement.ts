@@ -55,7 +55,7 @@ export interface Hsm {
   readonly noBackup?: boolean;
 }
 
-export const plain: Arrangement = {
+const plain: Arrangement = {
   staff: 'approved',
   seal: 'file',
   credentialsFile: true,

@@ -74,7 +74,7 @@ function issue({ name, issuer, isAuthority, from }: Issued): Holder {
   return { name, key, certificate };
 }
 
-export interface Measured {
+interface Measured {
   readonly publicKey: KeyObject;
   readonly registers: Readonly<Record<number, Buffer>>;
   readonly platform?: 'pcrs' | 'nitrotpm_pcrs';

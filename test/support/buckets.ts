@@ -46,11 +46,7 @@ export interface TestStore {
 }
 
 /** Creates the bucket in a store that is starting, and waits until it can be written. */
-export async function useStore(
-  endpoint: string,
-  file: string,
-  stop: () => Promise<unknown>,
-): Promise<TestStore> {
+async function useStore(endpoint: string, file: string, stop: () => Promise<unknown>): Promise<TestStore> {
   const credentials = credentialsIn(parseSection(readFileSync(file, 'utf8'), 'default')) as AwsCredentials;
   const s3 = new S3Client({ endpoint, region: REGION, credentials, forcePathStyle: true });
   const store: TestStore = {

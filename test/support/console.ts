@@ -46,8 +46,6 @@ export const launchBrowser = (): Promise<Browser> =>
     args: [...CPU_SAVING_FLAGS, `--disable-features=${DISABLED_FEATURES.join()}`],
   });
 
-export type TestConsole = Awaited<ReturnType<typeof startConsole>>;
-
 /** Starts a server and a browser for the whole file, and stops them after its tests. */
 export async function startConsole(options: ServerOptions = {}) {
   const [server, browser] = await Promise.all([
@@ -196,7 +194,7 @@ export async function checkAccessibility(page: Page): Promise<void> {
 }
 
 /** If CONSOLE_SCREENSHOTS names a folder, saves the page there in three widths, and in dark mode. */
-export async function saveScreenshots(page: Page, name: string): Promise<void> {
+async function saveScreenshots(page: Page, name: string): Promise<void> {
   const folder = process.env.CONSOLE_SCREENSHOTS;
   if (folder === undefined) return;
   const save = async (variant: string) => {

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** A server on loopback, and the port of its health check. */
-export interface Backend {
+interface Backend {
   readonly port: number;
   readonly adminPort: number;
 }

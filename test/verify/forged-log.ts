@@ -21,7 +21,8 @@ export const SERVER = randomUUID();
 export const LOG = randomUUID();
 export const ACCOUNT = '111111111111';
 const origin = `lockholm/${SERVER}/${LOG}`;
-export const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+const keyPair = generateKeyPairSync('ed25519');
+export const { privateKey } = keyPair;
 const rawKey = publicKey.export({ format: 'der', type: 'spki' }).subarray(-32);
 
 export const keyOf = (name: string) => verifierKey('log', name, rawKey);
@@ -95,7 +96,7 @@ type Input = Partial<Record<'From' | 'To' | 'Size' | 'Index' | 'OldSize', number
 export type Tamper = (reply: Record<string, unknown>, name: string) => unknown;
 const isDigest = ({ Envelope }: Entry) => Envelope.includes('"AccountDigest"');
 const leafOf = ({ Envelope }: Entry) => leafHash(Buffer.from(Envelope));
-export const expecting = (more: Partial<Expected> = {}): Expected => ({
+const expecting = (more: Partial<Expected> = {}): Expected => ({
   key: undefined,
   witnesses: [],
   saved: undefined,

@@ -59,6 +59,12 @@ export const stages: readonly Stage[] = [
       await runTool(bin('tsc'), '--project', 'console');
     },
   },
+  {
+    // Finds unused files, exports and dependencies, including those of the console and the site.
+    name: 'unused code',
+    selects: always,
+    run: () => runTool(bin('knip'), '--no-progress', '--treat-config-hints-as-errors'),
+  },
   { name: 'generated files', selects: always, run: checkGenerated },
   {
     // The documentation's site builds, and has no dead link.

@@ -46,8 +46,8 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/console/activity': [service('cloudtrail')],
   'test/console/custody': ['src/server/custody/'],
   'test/console/sign-in': ['src/server/sign-in/'],
-  'test/house/build': ['src/', 'bin/', 'tools/release/', 'package.json'],
-  'test/house/regular-expressions': ['src/'],
+  'test/architecture/build': ['src/', 'bin/', 'tools/release/', 'package.json'],
+  'test/architecture/regular-expressions': ['src/'],
   'test/keys/engine/': ['src/keys/algorithms/'],
   'test/keys/hsm/': ['src/keys/algorithms/', 'src/keys/hsm-host/'],
   'test/keys/hsm-host/': [

@@ -10,14 +10,14 @@ export const NODE_WIDTH = 136;
 const MIN_SCALE = 0.72;
 const MAX_SCALE = 1.1;
 
-export interface Edge {
+interface Edge {
   readonly from: string;
   readonly to: string;
   /** `barrier` joins an actor to a path that it cannot enter. */
   readonly kind: 'reached' | 'unreached' | 'barrier';
 }
 
-export interface Point {
+interface Point {
   readonly x: number;
   readonly y: number;
 }

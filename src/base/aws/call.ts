@@ -202,7 +202,7 @@ export interface CallRecord {
 }
 
 /** Commits row writes together with the call's event. See server/platform/database/contract.ts. */
-export type Commit<Change> = (change: Change) => Promise<void>;
+type Commit<Change> = (change: Change) => Promise<void>;
 
 /**
  * The context of one API call, which the pipeline passes to the operation. `Change` is the type of its

@@ -5,7 +5,7 @@
  */
 import type { KeySpec, KeyUsageType, OriginType } from './shapes/kms.ts';
 
-export type Curve = 'prime256v1' | 'secp384r1' | 'secp521r1' | 'secp256k1' | 'ed25519';
+type Curve = 'prime256v1' | 'secp384r1' | 'secp521r1' | 'secp256k1' | 'ed25519';
 
 export interface KeySpecRow {
   /** Keys of one family are generated, used and imported by the same code. */
@@ -124,7 +124,7 @@ export const keySpecs = {
 } as const satisfies Readonly<Record<KeySpec, KeySpecRow>>;
 
 type Rows = typeof keySpecs;
-export type SupportedSpec = { [S in KeySpec]: Rows[S]['supported'] extends true ? S : never }[KeySpec];
+type SupportedSpec = { [S in KeySpec]: Rows[S]['supported'] extends true ? S : never }[KeySpec];
 export type SupportedFamily = Rows[SupportedSpec]['family'];
 
 /** The valid combinations of key spec and usage in a family. */

@@ -16,7 +16,7 @@ interface Bounds {
   readonly min?: number;
   readonly max?: number;
 }
-export interface StringShape extends Bounds {
+interface StringShape extends Bounds {
   readonly type: 'string';
   readonly pattern?: string;
   readonly enum?: readonly string[];
@@ -24,11 +24,11 @@ export interface StringShape extends Bounds {
   readonly shownEnum?: readonly string[];
   readonly sensitive?: boolean;
 }
-export interface BlobShape extends Bounds {
+interface BlobShape extends Bounds {
   readonly type: 'blob';
   readonly sensitive?: boolean;
 }
-export interface NumberShape extends Bounds {
+interface NumberShape extends Bounds {
   readonly type: 'integer' | 'long';
 }
 export interface ListShape extends Bounds {

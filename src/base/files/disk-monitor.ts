@@ -27,7 +27,7 @@ export interface MonitorOptions {
   readonly disk?: Disk;
 }
 
-export interface Disk {
+interface Disk {
   /** Free bytes. */
   free(folder: string): number;
   /** Tests whether this many bytes can be written, because the free block count does not reflect quotas. */

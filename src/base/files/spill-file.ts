@@ -19,7 +19,7 @@ const BUFFERED_LINES = 65_536;
 const MAX_BUFFERED_LINES = 1_048_576;
 
 /** Returns the default partition of a line. */
-export const partitionOf = (line: string): number => crc32(line) % PARTITIONS;
+const partitionOf = (line: string): number => crc32(line) % PARTITIONS;
 
 interface Partition {
   readonly buffered: string[];

@@ -19,7 +19,7 @@ export type LeafRange = readonly [from: number, to: number];
 
 const pair = Buffer.alloc(1 + 2 * HASH_SIZE, 1);
 
-export const nodeHash = (left: Uint8Array, right: Uint8Array): Buffer => rootOf(Buffer.concat([left, right]));
+const nodeHash = (left: Uint8Array, right: Uint8Array): Buffer => rootOf(Buffer.concat([left, right]));
 
 /** Returns the Merkle root of a list of concatenated hashes. */
 export function rootOf(hashes: Uint8Array): Buffer {

@@ -26,7 +26,7 @@ export interface Note {
   readonly signatures: readonly { readonly name: string; readonly bytes: Buffer }[];
 }
 
-export const NOTE_MAX = 64 * 1024;
+const NOTE_MAX = 64 * 1024;
 const SIGNATURES_MAX = 100;
 const ID_SIZE = 4;
 const TIME_SIZE = 8;

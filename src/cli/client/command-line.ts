@@ -9,7 +9,7 @@ import type { ProfileOptions } from './api-profile.ts';
 export type Target = Partial<ProfileOptions>;
 
 /** Returns the flags that select the target's server and credentials, without those that have defaults. */
-export function serverFlags({ data, profile, endpointUrl, region }: Target): readonly string[] {
+function serverFlags({ data, profile, endpointUrl, region }: Target): readonly string[] {
   const flags = {
     '--data': data === resolve(process.env.LOCKHOLM_DATA || 'data') ? undefined : data,
     '--profile': profile,

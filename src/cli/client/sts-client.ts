@@ -21,7 +21,7 @@ export interface StsServer {
 export class Unavailable extends Failure {}
 
 /** STS has refused the call. */
-export class StsRefusal extends Failure {}
+class StsRefusal extends Failure {}
 
 /** The parameters of a call. Those without a value are not sent. */
 type Input = Readonly<Record<string, string | undefined>>;

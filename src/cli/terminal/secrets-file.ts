@@ -4,7 +4,7 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 
-export const SECRETS_HEADER = 'lockholm key store secrets v1';
+const SECRETS_HEADER = 'lockholm key store secrets v1';
 
 /**
  * A field is undefined if its line is missing. For example, the unlock code is removed once a separate holder

@@ -76,7 +76,7 @@ export interface Membership {
   beforeAnswer(call: PipelineCall): Promise<void> | undefined;
 }
 
-export interface HostLinks {
+interface HostLinks {
   readonly volumeHost: VolumeClient;
   /** Connects to the hosts of HSMs and of volumes. */
   open(identity: string): void;

@@ -26,13 +26,6 @@ export class BackupError extends Error {
   }
 }
 
-/** Returns a BackupError `damaged` that advises the operator to use another copy. */
-export const damagedBackup = (backup: string, why: string): BackupError =>
-  new BackupError(
-    'damaged',
-    `backup ${backup} is damaged: ${why}. Use another copy of it, or another backup`,
-  );
-
 export const damagedFile = (name: string): BackupError => new BackupError('damaged', `${name} is damaged`);
 export const missingFile = (name: string): BackupError => new BackupError('damaged', `${name} is missing`);
 

@@ -102,7 +102,7 @@ function withPruning(images: RemoteImages, time: number, since: number): RemoteI
   return { ...images, since, prunings: [...kept, [time, since]] };
 }
 
-export interface Deletion {
+interface Deletion {
   readonly time: number;
   /** `removed`: Lockholm removed the files. `declared`: an operator declared that no copy is left. */
   readonly how: 'removed' | 'declared';

@@ -26,7 +26,7 @@ export const MAX_ENGINE_PAIRS = 64;
 const MAX_CHANGE = 64 * 1024;
 
 /** Whether a name has the form `HOSTNAME:/data/folder`. The name is logged, and becomes a line of a file. */
-export const isServerName = (name: string): boolean => /^[\w.-]{1,255}:\/[^\p{C}]{0,512}$/u.test(name);
+const isServerName = (name: string): boolean => /^[\w.-]{1,255}:\/[^\p{C}]{0,512}$/u.test(name);
 
 const role = checked(u8, 'role', (index) => index < roles.length);
 const lane = checked(u8, 'lane', (index) => index < lanes.length);

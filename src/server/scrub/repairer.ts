@@ -17,8 +17,8 @@ import { type Damage, type Examine, isOutage, type Suspect } from './contract.ts
 import { type Finding, type Item, keyOf, type ScrubRecords } from './records.ts';
 import { BACKGROUND_SHARE, Throttle } from './throttle.ts';
 
-export const DATA_REPAIRED = 'DataRepaired';
-export const DATA_DAMAGED = 'DataDamaged';
+const DATA_REPAIRED = 'DataRepaired';
+const DATA_DAMAGED = 'DataDamaged';
 
 /** An item without a good copy is retried only after this time, no matter how often reads report it. */
 export const RETRY_LOST_MS = 600_000;

@@ -45,7 +45,7 @@ const declarable = {
   hardware: ['place', 'host', 'party'],
   tls: ['process'],
 } as const;
-export type FactName = keyof typeof declarable;
+type FactName = keyof typeof declarable;
 const names = Object.keys(declarable) as readonly FactName[];
 
 /**

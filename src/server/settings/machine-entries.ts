@@ -19,7 +19,7 @@ export interface HostEntry {
 }
 
 /** A machine's entry for its servers. See `ServersSetting`. */
-export interface ServerEntry {
+interface ServerEntry {
   readonly kind: 'server';
   readonly allow?: readonly string[];
   /** The path at which a key host keeps its pre-shared key. */

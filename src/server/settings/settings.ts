@@ -31,10 +31,9 @@ import type { Settings } from './values.ts';
 import { volumeProblems } from './volumes.ts';
 import { xksProblems } from './xks.ts';
 
-export type { DeclaredFact } from './facts.ts';
 export type { ListenAddress } from './parsers.ts';
 export { SettingsError } from './problems.ts';
-export type { SettingRow, WrittenRow } from './row.ts';
+export type { WrittenRow } from './row.ts';
 export type { SettingSources } from './sources.ts';
 export type { Settings } from './values.ts';
 

@@ -11,7 +11,7 @@ import { DISCOVERY_PATH, type Discovery, type Refusal } from './documents.ts';
 /** How long the CA and the log's key are cached. The request needs no credentials, so it must be cheap. */
 const SHARED_MS = 1000;
 
-export interface ServerKeys {
+interface ServerKeys {
   readonly ca: string | undefined;
   readonly logKey: string | undefined;
 }

@@ -53,7 +53,7 @@ const checks: readonly AwsCheck[] = [
 ];
 
 /** Asserts that each answer of `after` is that of `before`, or is not known. */
-export function assertNoBetter(before: AwsReport, after: AwsReport, what: string): void {
+function assertNoBetter(before: AwsReport, after: AwsReport, what: string): void {
   assert.ok([before.level, 'not-known'].includes(after.level), what);
   for (const check of checks)
     if (runAwsCheck(before, check) !== 0)

@@ -24,7 +24,7 @@ import {
 } from '../../../src/server/services/s3/envelope/s3-root.ts';
 import { descendantsOf } from '../../system/chaos/processes.ts';
 
-export interface StoredToken {
+interface StoredToken {
   /** The key spec, or `S3 root`. */
   readonly name: string;
   readonly facts: Binding;

@@ -6,25 +6,14 @@ import { join } from 'node:path';
 import type { Call, Caller, CallRecord, Operation, Service } from '../../../src/base/aws/call.ts';
 import { canonicalContext } from '../../../src/base/aws/encryption-context.ts';
 import { journalPath, storePath } from '../../../src/base/files/data-files.ts';
-import {
-  assertDefined,
-  OPERATOR_ACCOUNT,
-  parseAccountId,
-  parseRegion,
-  rootArn,
-} from '../../../src/base/ids.ts';
+import { assertDefined, parseAccountId, parseRegion, rootArn } from '../../../src/base/ids.ts';
 import { coalesceRuns } from '../../../src/base/scheduling/coalesce-runs.ts';
 import { StepBudget } from '../../../src/base/scheduling/step-budget.ts';
 import type { JsonObject } from '../../../src/base/text/json.ts';
-import { accountOperations } from '../../../src/server/operator/accounts/index.ts';
-import type { OperatorParts } from '../../../src/server/operator/parts.ts';
-import { operatorService } from '../../../src/server/operator/service.ts';
 import { tables } from '../../../src/server/operator/subsystems.ts';
-import { operatorCaller } from '../../../src/server/platform/api/operator-json.ts';
 import type { EncodedEvent, EventFacts } from '../../../src/server/platform/audit/contract.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
 import { openLocalStore } from '../../../src/server/platform/audit/journal/local/store.ts';
-import { Directory } from '../../../src/server/platform/auth/directory/directory.ts';
 import { PolicyAuthorizer } from '../../../src/server/platform/auth/policy-authorizer.ts';
 import type { Store } from '../../../src/server/platform/database/contract.ts';
 import { engineAuthenticator } from '../../../src/server/platform/database/engine-authenticator.ts';
@@ -40,14 +29,12 @@ import { Domain } from '../../../src/server/rotation/domain-keys/domain.ts';
 import { reloadingEngine } from '../../../src/server/rotation/domain-keys/reloading-engine.ts';
 import { ROTATION_JOB, rotationJob } from '../../../src/server/rotation/domain-keys/rotation.ts';
 import { requireStateOfJournal } from '../../../src/server/rotation/domain-keys/state-row.ts';
-import { iamService } from '../../../src/server/services/iam/index.ts';
 import { kmsService } from '../../../src/server/services/kms/index.ts';
 import type { KeyRecord } from '../../../src/server/services/kms/key.ts';
 import { bindKeyStores } from '../../../src/server/services/kms/key-stores/start.ts';
 import type { Kms } from '../../../src/server/services/kms/kms.ts';
 import { newKey, SYMMETRIC } from '../../../src/server/services/kms/new-key.ts';
 import { bindKms } from '../../../src/server/services/kms/start.ts';
-import { NO_SIGN_IN } from '../../../src/server/settings/sign-in.ts';
 import { parseBody, parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { startEngines, type TestEngines } from '../../support/engines.ts';
 import { TestJournal, type TestJournalOptions } from '../../support/journal.ts';
@@ -241,36 +228,10 @@ export async function journalled(node: TestNode, name: string): Promise<readonly
 }
 
 const ROOT = { type: 'Root', account: ACCOUNT, arn: rootArn(ACCOUNT), principalId: ACCOUNT } as const;
-const STAFF = operatorCaller(0, OPERATOR_ACCOUNT);
 
 /** A call of KMS. */
 export const call = (node: TestNode, name: string, request: object): Promise<unknown> =>
   perform(node, buildService(kmsService, node.kms), name, ROOT, request);
-
-/** A call of IAM by the account's root. */
-export function callIam(
-  node: TestNode,
-  { engine }: TestEngines,
-  name: string,
-  request: object,
-): Promise<unknown> {
-  const { rows, parts } = node;
-  const iam = {
-    rows,
-    directory: new Directory(rows),
-    engine,
-    clock: parts.clock,
-    live: { current: NO_SIGN_IN },
-    lastUse: async () => undefined,
-  };
-  return perform(node, buildService(iamService, iam), name, ROOT, request);
-}
-
-/** A call over the operator's socket, of an operation that needs no more than rows. */
-export function callOperator(node: TestNode, name: string, request: object): Promise<unknown> {
-  const parts = { rows: node.rows, sealedRules: () => 0 } as unknown as OperatorParts;
-  return perform(node, operatorService(parts, accountOperations(parts)), name, STAFF, request);
-}
 
 /** As the pipeline does it: rows and event in one commit. */
 async function perform(node: TestNode, service: Service, name: string, caller: Caller, request: object) {

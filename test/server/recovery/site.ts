@@ -21,8 +21,6 @@ import { processesOf } from '../../support/processes.ts';
 
 const Plaintext = Buffer.from('secret');
 
-export type Site = Awaited<ReturnType<typeof startSite>>;
-
 export async function startSite(started: AsyncDisposableStack, count: number, hasRepository: boolean) {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-failover-'));
   started.defer(() => rmSync(folder, { recursive: true, force: true }));

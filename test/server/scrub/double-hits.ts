@@ -14,7 +14,7 @@ import { filesIn, tableOf } from './hits.ts';
 /** The objects and the alias that are made to be lost have this in their names. */
 export const VICTIM = 'victim';
 
-export interface Loss {
+interface Loss {
   readonly description: string;
   /** Matches the name of the lost item, in the scrub's report and in the losses of a restore. */
   readonly item: RegExp;

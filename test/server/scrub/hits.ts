@@ -10,7 +10,7 @@ import type { Suspect } from '../../../src/server/scrub/contract.ts';
 import type { Random } from '../../support/random.ts';
 import { flipped, openDatabase, rowsIn, writeRow } from './estate.ts';
 
-export interface Target {
+interface Target {
   readonly data: string;
   readonly repository: string;
   /** The rows of a restore. A row that is newer has only one copy, so a hit would take both. */

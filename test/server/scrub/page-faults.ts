@@ -38,7 +38,7 @@ const nameOf = ({ type, offset, owner }: Page): string =>
 type ByteRange = readonly [start: number, end: number];
 
 /** Returns a fault that flips one bit within a range of one of the matching pages. */
-export const flipIn =
+const flipIn =
   (matches: (page: Page) => boolean, rangeOf: (page: Page) => ByteRange): PageFault =>
   ({ pages }, { pick, below }) => {
     const page = pick(pages.filter(matches));

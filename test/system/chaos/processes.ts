@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-export const parts = ['front', 'fast', 'slow'] as const;
+const parts = ['front', 'fast', 'slow'] as const;
 export type Part = (typeof parts)[number];
 
 const children = (pid: number): string => `/proc/${pid}/task/${pid}/children`;

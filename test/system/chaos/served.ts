@@ -23,7 +23,7 @@ export interface Served {
   readonly aliases: ReadonlyMap<string, string>;
 }
 
-export interface ServedKey {
+interface ServedKey {
   readonly arn: string;
   readonly state: string;
   readonly description: string;

@@ -18,8 +18,6 @@ export const addAdminOptions = optionGroup((command) =>
     .option('--password-file <file>', PASSWORD_HELP),
 );
 
-export type AdminOptions = TaskOptions & Partial<OptionsOf<typeof addAdminOptions>>;
-
 export const addClusterOptions = optionGroup((command) =>
   addMachineOptions(
     command.option(

@@ -59,7 +59,7 @@ const wrongIssuer = (issuer: string): Failure =>
   );
 
 /** Returns the scopes to request. Providers refuse scopes that they do not support. */
-export function scopeFor(connection: Connection): string {
+function scopeFor(connection: Connection): string {
   const { scopes_supported: supported = ['email', 'profile'] } = connection.serverMetadata();
   const optional = ['email', 'profile', 'groups', 'offline_access'];
   return ['openid', ...optional.filter((scope) => supported.includes(scope))].join(' ');
@@ -73,7 +73,7 @@ export async function createProof() {
 }
 
 /** Returns the tokens of a response to a request for `scope`, or undefined if it has no ID token. */
-export function tokensOf(response: TokenResponse, scope: string): Tokens | undefined {
+function tokensOf(response: TokenResponse, scope: string): Tokens | undefined {
   const claims = response.claims();
   if (response.id_token === undefined || claims === undefined) return undefined;
   return {

@@ -20,7 +20,7 @@ import type { Plan } from './plan.ts';
 import { problemOf } from './problems.ts';
 import type { Sides } from './sides.ts';
 
-export const noTotals = (): Totals => ({ versions: 0, markers: 0, bytes: 0, archived: 0 });
+const noTotals = (): Totals => ({ versions: 0, markers: 0, bytes: 0, archived: 0 });
 
 function addTotals(sum: Totals, more: Totals): void {
   for (const name of ['versions', 'markers', 'bytes', 'archived'] as const) sum[name] += more[name];

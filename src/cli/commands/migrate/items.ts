@@ -13,7 +13,7 @@ export type Tags = Readonly<Record<string, string>>;
 /** A policy as parsed JSON, which has not been validated. */
 export type PolicyJson = Readonly<Record<string, unknown>>;
 
-export interface Entity {
+interface Entity {
   readonly name: string;
   readonly path: string;
   readonly tags: Tags;

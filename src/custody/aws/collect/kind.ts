@@ -26,7 +26,7 @@ export interface KindFacts {
 /**
  * The inputs that determine whether AWS has a resource's data key in memory: see ../evaluate/held-keys.ts.
  */
-export interface Usage {
+interface Usage {
   readonly isInUse: boolean;
   /** Resources under one KMS key share their data key if they have a link in common, such as an id. */
   readonly links: readonly string[];

@@ -1,7 +1,7 @@
 /** Reads the tags of all resources and keys of a Region, with one call to the Resource Groups Tagging API. */
 import type { Scope } from './scope.ts';
 
-export interface Tag {
+interface Tag {
   readonly Key?: string;
   readonly Value?: string;
 }

@@ -77,7 +77,7 @@ export interface Move extends Pick<EvaluatedResource, 'kind' | 'name' | 'arn' | 
 }
 
 /** A resource to which AWS has permanent access, and for which no move is recommended. */
-export interface Unmoved {
+interface Unmoved {
   readonly arn: string;
   /** A clause that follows "because". */
   readonly because: string;

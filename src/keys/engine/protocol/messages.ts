@@ -369,7 +369,7 @@ export const messages = {
   rewrapTokens: define(42, 'slow', struct({ tokens: list(struct(bound)) }), struct({ tokens: list(bytes) })),
 } as const;
 
-export type Messages = typeof messages;
+type Messages = typeof messages;
 export type MessageName = keyof Messages;
 /** The messages that a lane answers, except `hello`, which the connection handles. */
 export type MessagesOf<L extends 'fast' | 'slow'> = {

@@ -38,7 +38,7 @@ export const curveOf = (key: KeyObject): Curve =>
 const invalid = (what: string): HsmError => new HsmError('attribute-value', `this is not a valid ${what}`);
 
 /** Returns the CKK number of a public or private key. */
-export const keyTypeOf = ({ asymmetricKeyType: type }: KeyObject): number =>
+const keyTypeOf = ({ asymmetricKeyType: type }: KeyObject): number =>
   type === 'rsa' ? CKK.RSA : type === 'ec' ? CKK.EC : CKK.EC_EDWARDS;
 
 /** Returns the attributes that a public or private key shows to all its users. */

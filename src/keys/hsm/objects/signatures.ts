@@ -8,7 +8,7 @@ import { curveOf } from './material.ts';
 import { hashBy, requireParameter } from './parameters.ts';
 import type { Permitted } from './rules.ts';
 
-export interface Message {
+interface Message {
   readonly data: Uint8Array;
   /** Whether the client has already applied the mechanism's hash to `data`. */
   readonly isDigest: boolean;

@@ -68,7 +68,6 @@ export const keySizes = {
   [CKK.EC]: [256, 521],
   [CKK.EC_EDWARDS]: [255, 255],
 } as const;
-export type KeyType = keyof typeof keySizes;
 
 const signs = ['SIGN', 'VERIFY'] as const;
 const encrypts = ['ENCRYPT', 'DECRYPT'] as const;

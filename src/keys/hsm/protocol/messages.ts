@@ -429,7 +429,7 @@ export const messages = {
   ),
 } as const;
 
-export type Messages = typeof messages;
+type Messages = typeof messages;
 export type MessageName = keyof Messages;
 export type RequestOf<N extends MessageName> = FieldType<Messages[N]['request']>;
 export type ReplyOf<N extends MessageName> = FieldType<Messages[N]['reply']>;

@@ -61,7 +61,7 @@ export interface ExportStatement extends Stated, OfKey {
  * The material was erased on the members `erased`. Members in `notReached` erase it when they are connected
  * again.
  */
-export interface DeletionStatement extends Stated, OfKey {
+interface DeletionStatement extends Stated, OfKey {
   readonly type: 'deletion';
   /** The handles of copies that this HSM still has. Absent if there are none. */
   readonly copies?: readonly string[];
@@ -79,7 +79,7 @@ export interface PasswordStatement extends Stated {
 /**
  * An administrator approved an HSM by the fingerprint of its identity key. `user` is empty if the host did.
  */
-export interface ApprovalStatement extends Stated {
+interface ApprovalStatement extends Stated {
   readonly type: 'approval';
   readonly member: string;
   readonly identity: string;

@@ -15,7 +15,7 @@ const CHECK_SIZE = 16;
 const KEY_AT = NAME.length + 1;
 const KEY_LENGTH = 44;
 const CHECK_AT = KEY_AT + KEY_LENGTH + 1;
-export const SEAL_FILE_SIZE = CHECK_AT + CHECK_SIZE * 2 + 1;
+const SEAL_FILE_SIZE = CHECK_AT + CHECK_SIZE * 2 + 1;
 const BASE64_LINE = /^[A-Za-z0-9+/]{43}=$/;
 const HEX_LINE = /^[0-9a-f]{32}$/;
 

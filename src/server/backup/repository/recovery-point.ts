@@ -12,7 +12,7 @@ import type { StaleCluster, StoredImage } from '../../services/cloudhsm/index.ts
 import { BackupError } from '../errors.ts';
 
 /** The part of the journal that a point has. */
-export interface JournalExtent {
+interface JournalExtent {
   readonly first: number;
   readonly size: number;
   /** The id of the last event; empty if it is not known. */

@@ -69,7 +69,7 @@ import { TargetVolumes } from './target-volumes.ts';
  * The part of a point that `lockholm backup retrieve` needs. The result has no volumes and no HSMs, so it can
  * never be promoted.
  */
-export interface Selection {
+interface Selection {
   /** Only the content of these tables is restored. */
   readonly tables: readonly Table<object>[];
   /** Whether to restore a row. */

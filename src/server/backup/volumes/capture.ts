@@ -59,8 +59,7 @@ export const manifestPath = (id: string): string => `${CAPTURES_FOLDER}/${id}`;
 /** Returns the path under which a repository has a block. No data folder has this file. */
 export const blockPath = (sha256: string): string => `volume-blocks/${sha256}`;
 /** Returns the path under which a repository has a block or the manifest of a differential capture. */
-export const changePath = ({ base }: DifferentialCapture, name: string): string =>
-  `volume-changes/${base}/${name}`;
+const changePath = ({ base }: DifferentialCapture, name: string): string => `volume-changes/${base}/${name}`;
 /** If the copy belongs to a differential capture, returns the id of its base. Otherwise returns undefined. */
 export const baseOfCopy = (name: string): string | undefined =>
   /^files\/..\/volume-changes\+([^+]+)\+/.exec(name)?.[1];

@@ -47,7 +47,7 @@ export interface BackupState {
   readonly lastGoodTime?: number;
 }
 
-export interface DrainResult {
+interface DrainResult {
   readonly point: RecoveryPoint;
   /** Describes the content that the server could not read, if there is any. */
   readonly lost: string | undefined;

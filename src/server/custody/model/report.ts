@@ -139,7 +139,7 @@ export interface SubjectReport {
   readonly judged: Subject;
 }
 
-export interface BackupReport {
+interface BackupReport {
   readonly id: string;
   readonly path: string;
   readonly created: string;

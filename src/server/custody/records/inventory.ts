@@ -79,7 +79,11 @@ const tlsAuthority = {
 };
 const noSecret = { harmless: 'It has no secret.' };
 
-/** The classification of every kind of token, and of the member `secret` of every table. */
+/**
+ * The classification of every kind of token, and of the member `secret` of every table.
+ *
+ * @public No code reads this table. It makes an unclassified secret a type error.
+ */
 export const rowSecrets: Readonly<Record<RowSecret, Entry>> = {
   'key-material': 'key-material',
   's3-root': 'key-material',
@@ -93,6 +97,11 @@ export const rowSecrets: Readonly<Record<RowSecret, Entry>> = {
   'data-key': 'key-material',
 };
 
+/**
+ * The classification of every secret in the domain state.
+ *
+ * @public No code reads this table. It makes an unclassified secret a type error.
+ */
 export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
   keys: 'domain-key',
   current: 'domain-key',

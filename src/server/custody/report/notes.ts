@@ -342,7 +342,7 @@ function databaseNotes(keys: FoundSubject['keys'], since: number, days: number |
 }
 
 /** Names the earlier keys of a bucket or object that still count, and where the copies under them are. */
-export function earlierKeyNotes(
+function earlierKeyNotes(
   { earlier = [], materials = [] }: FoundSubject,
   collected: Collected,
 ): readonly string[] {

@@ -25,7 +25,7 @@ type Run = readonly [first: string, last: string];
 interface PackedLineage extends Omit<LineageReport, 'inBackups'> {
   readonly inBackups: readonly Run[];
 }
-export interface PackedSubject extends Omit<SubjectReport, SharedMember | 'rows' | 'exposed' | 'lineage'> {
+interface PackedSubject extends Omit<SubjectReport, SharedMember | 'rows' | 'exposed' | 'lineage'> {
   readonly exposed: readonly PackedExposure[];
   readonly lineage: readonly PackedLineage[];
 }

@@ -20,7 +20,7 @@ import type { Declared } from '../records/declarations.ts';
  * A hosting company. In this file, an empty list of jurisdictions means that none is declared, so all of them
  * apply.
  */
-export interface Company {
+interface Company {
   readonly name: string;
   readonly laws: readonly Law[];
 }

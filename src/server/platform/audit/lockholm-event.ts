@@ -8,7 +8,7 @@ import { assertDefined, parseAccountId } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { EventFacts } from './contract.ts';
 
-export const LOCKHOLM_SOURCE = 'lockholm';
+const LOCKHOLM_SOURCE = 'lockholm';
 /** Batches of events were forged or removed in the database. */
 export const JOURNAL_TAMPERED = 'JournalTampered';
 /** The journal has fewer entries than a snapshot in the database covers. */

@@ -19,7 +19,7 @@ import { principalOf, XKS_PRINCIPAL } from './principal-of.ts';
  * The condition keys that are absent from every request, because this server has neither organizations nor
  * VPC endpoints.
  */
-export const NEVER_SET: ReadonlySet<string> = new Set([
+const NEVER_SET: ReadonlySet<string> = new Set([
   'aws:principalorgid',
   'aws:principalorgpaths',
   'aws:resourceorgid',

@@ -107,7 +107,7 @@ export interface LedgerEntry extends AccountUsage {
 }
 
 /** Restores or removes a row that was damaged, or changed outside the server. */
-export interface RowRepair extends RowRef {
+interface RowRepair extends RowRef {
   /** The MAC that the row must still have, or undefined if it must be missing. Its version may be damaged. */
   readonly foundMac: Uint8Array | undefined;
   /** The row as a commit once wrote it, or undefined to remove it. */

@@ -35,7 +35,7 @@ export interface Stored<T> {
 export type ReadRow = Pick<Stored<unknown>, 'version' | 'mac'>;
 
 /** The account or bucket that a row is charged to, and any usage in addition to the row itself. */
-export type Charge = Partial<Pick<Amounts, 'contentBytes' | 'provisionedBytes' | 'processes'>> &
+type Charge = Partial<Pick<Amounts, 'contentBytes' | 'provisionedBytes' | 'processes'>> &
   (
     | { readonly account: string; readonly bucket?: string }
     | { readonly account?: never; readonly bucket: string }

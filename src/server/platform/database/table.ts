@@ -77,7 +77,7 @@ export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key' |
  * but an earlier copy of the seal and the data still reveals it. So each table declares how its secret is
  * replaced: docs/internals/decisions/renewal.md.
  */
-export interface TableSecret {
+interface TableSecret {
   /** The entry of server/custody/records/inventory.ts. An encrypted value has a `data-key`. */
   readonly kind: RowSecret;
   /**

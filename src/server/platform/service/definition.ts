@@ -75,7 +75,7 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
   readonly init: (() => Promise<readonly InitSection[]>) | 'none';
 }
 
-export type ProtocolChoice<Started> =
+type ProtocolChoice<Started> =
   | 'json'
   | 'cbor'
   | 'query'

@@ -29,7 +29,7 @@ export interface ServiceEventParts {
   readonly clock: Clock;
 }
 
-export interface EventStart {
+interface EventStart {
   readonly eventId: string;
   /** Milliseconds since the epoch. */
   readonly time: number;

@@ -46,7 +46,7 @@ export interface DomainParts extends EventParts {
   readonly dev?: boolean;
 }
 
-export interface DomainKeyFacts {
+interface DomainKeyFacts {
   readonly id: number;
   /** Milliseconds since the epoch. */
   readonly created: number;

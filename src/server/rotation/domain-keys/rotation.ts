@@ -36,7 +36,7 @@ export interface RotationParts {
 export const ROTATION_JOB = 'rotate-domain-key';
 const SETTLE_MS = 15_000;
 
-export type Phase = 'rotate' | 're-encrypt' | 'settle' | 'erase';
+type Phase = 'rotate' | 're-encrypt' | 'settle' | 'erase';
 interface Progress extends RewrapCursor {
   readonly phase: Exclude<Phase, 'rotate'>;
   /** The domain key under which tokens are re-encrypted. */

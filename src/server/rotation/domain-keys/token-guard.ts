@@ -13,7 +13,7 @@ import { withCommit } from '../../platform/database/with-commit.ts';
 import { domainRow } from './state-row.ts';
 import { type TokenRow, tokenOf } from './token-rows.ts';
 
-export interface CurrentDomain {
+interface CurrentDomain {
   /** The version of the row that has the state. */
   readonly version: number;
   /** The domain key that new tokens are under. */

@@ -22,7 +22,7 @@ import type { ClusterTimers } from './timers.ts';
 
 export type CloudHsmCall = Call<RowsChange>;
 
-export interface HsmNetwork {
+interface HsmNetwork {
   /** The first two octets of HSM addresses, such as `127.96`. */
   readonly prefix: string;
   readonly port: number;

@@ -21,7 +21,7 @@ import type { RowsChange, Stored } from '../../platform/database/rows-contract.t
 import { defineIndex, defineTable, indexSource } from '../../platform/database/table.ts';
 
 /** The stored states. DEGRADED is not stored, but derived from the HSMs. */
-export type StoredClusterState =
+type StoredClusterState =
   | 'CREATE_IN_PROGRESS'
   | 'UNINITIALIZED'
   | 'INITIALIZE_IN_PROGRESS'

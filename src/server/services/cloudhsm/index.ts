@@ -62,7 +62,6 @@ export const cloudHsmService = defineService({
 
 // What other folders may use.
 export { type BackupRecord, hsmBackupTable, PENDING_DAYS, remoteCopiesOf } from './backup.ts';
-export type { CloudHsm } from './cloudhsm.ts';
 export { weakenQuorum } from './cluster/quorum.ts';
 export { ReportReadings } from './cluster/report-readings.ts';
 export {
@@ -74,7 +73,6 @@ export {
   locationOf,
   machinesOf,
 } from './cluster.ts';
-export { Clusters } from './clusters.ts';
 export { clusterIdIn } from './ids.ts';
 export type { ClusterImage, ImageRepository, StoredImage } from './images/image.ts';
 export { declareHsmMachine } from './machines/declare.ts';
@@ -94,7 +92,6 @@ export {
 } from './machines/operations.ts';
 export { describeKeyBackup, getHsmImage, giveUpHsm, restoreHsm } from './machines/recovery.ts';
 export { machinesOfClusters, registeredHsmHosts, registeredTenantMachines } from './machines/register.ts';
-export type { SavedCluster } from './operator/cluster-backups.ts';
 export type { ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { deviceStates } from './operator/hsm-inventory.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';

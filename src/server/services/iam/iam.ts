@@ -10,7 +10,7 @@ import type { SignInSettings } from '../../platform/service/platform.ts';
 export type IamCall = Call<RowsChange>;
 
 /** The last use of an access key or a role, according to the audit log. */
-export interface KeyUse {
+interface KeyUse {
   /** Milliseconds since the epoch. */
   readonly time: number;
   readonly region: string;

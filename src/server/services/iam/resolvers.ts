@@ -9,7 +9,7 @@ import { type EntityKind, entityArn, type StoredEntity } from '../../platform/au
 import type { effects } from './effects.ts';
 import type { Iam, IamCall } from './iam.ts';
 
-export interface AdditionalPermission {
+interface AdditionalPermission {
   readonly action: `iam:${keyof typeof effects}`;
   readonly resource: string;
   /** The ARN of the entity whose tags and permissions boundary supply the condition values. */

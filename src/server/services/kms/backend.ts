@@ -66,7 +66,7 @@ export interface NewMaterial {
   readonly fingerprint: string;
 }
 
-export interface Used {
+interface Used {
   readonly use: KeyUse;
 }
 

@@ -157,7 +157,7 @@ export {
 } from './lineage.ts';
 export { materialTable, usableMaterialId } from './materials.ts';
 export { adopt, findAdopted, findOwnKey, hashCiphertext } from './migration/adopted.ts';
-export { keyIdTable, readKeyExposures } from './migration/key-ids.ts';
+export { readKeyExposures } from './migration/key-ids.ts';
 export type { KmsRow } from './operation-declaration.ts';
 export { findNamedKey } from './operator/find-key.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';

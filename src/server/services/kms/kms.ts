@@ -27,7 +27,7 @@ export type KmsCall = Call<RowsChange>;
  * Converts the users and roles in key policies, which are stored by unique id and shown by ARN
  * (server/platform/auth/directory/principal-ids.ts).
  */
-export interface Principals {
+interface Principals {
   /** Rejects with MalformedPolicyDocument for a user or role that does not exist. */
   toIds(policy: string): Promise<string>;
   toArns(policy: string): Promise<string>;

@@ -17,7 +17,7 @@ import type { Kms, KmsCall } from './kms.ts';
 import type { ConditionMembers, ConditionSource, KeyTarget } from './rules/condition-values.ts';
 import type { KeyRule } from './rules/key-rule.ts';
 
-export interface Common<Input> {
+interface Common<Input> {
   readonly action: KeyRule['action'];
   readonly readOnly: boolean;
   /**

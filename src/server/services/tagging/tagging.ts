@@ -16,7 +16,7 @@ export interface TaggedResource {
   readonly arn: string;
   readonly tags: Tags;
 }
-export interface ListedResource extends TaggedResource {
+interface ListedResource extends TaggedResource {
   /** The sort key within the source. */
   readonly id: string;
 }

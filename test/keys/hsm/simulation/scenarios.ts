@@ -6,7 +6,7 @@ export const membersOf = (simulation: Simulation) =>
   [simulation.member('hsm-a'), simulation.member('hsm-b'), simulation.member('hsm-c')] as const;
 
 /** Returns the handle of the initial cluster's key that is shared with `alice`. */
-export function sharedKeyOf({ vault }: Member): string {
+function sharedKeyOf({ vault }: Member): string {
   const [[id] = ['']] = vault.entries('share');
   return id.replace('/alice', '');
 }

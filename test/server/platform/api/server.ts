@@ -20,13 +20,13 @@ import { accessKeyId, account, openWorld, secret, type World } from '../auth/wor
 import { Notes } from './notes-service.ts';
 import { PutBody } from './put-body.ts';
 
-export interface Answer {
+interface Answer {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
 }
 
-export type Event = Envelope & { readonly more: Body | undefined };
+type Event = Envelope & { readonly more: Body | undefined };
 
 /** A journal that can be told to fail. */
 class Breakable implements Journal {

@@ -16,7 +16,7 @@ export const account = assertDefined(parseAccountId('111122223333'), 'account');
 export const accessKeyId = 'AKIAIOSFODNN7EXAMPLE';
 export const secret = 'wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY';
 
-export class TestClock implements Clock {
+class TestClock implements Clock {
   ms: number;
   constructor(ms: number) {
     this.ms = ms;

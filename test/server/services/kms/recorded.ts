@@ -11,7 +11,7 @@ import { ACCOUNT, REGION, type TestKms } from '../../../support/kms.ts';
 import { oaep } from '../../../support/wrapping.ts';
 import { FOREVER, importing, NEW } from './importing.ts';
 
-export const OTHER_REGION = 'eu-west-3';
+const OTHER_REGION = 'eu-west-3';
 
 interface GivenKey {
   readonly id: string;

@@ -11,7 +11,7 @@ import { temporaryFolder } from '../../../support/temporary-folder.ts';
 import { ARN, TRUST } from '../iam/calls.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 
-// Subjects: src/cli/commands/audit src/cli/account/remove-person src/server/services/lockholm/
+// Subjects: src/cli/commands/audit src/cli/commands/account/remove-person src/server/services/lockholm/
 const provider = await startOidcIssuer();
 const issuer = `${provider.url}/honest`;
 const NAME = issuer.replace('http://', '');

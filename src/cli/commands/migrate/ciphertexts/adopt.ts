@@ -153,7 +153,7 @@ async function store(job: AdoptJob, blob: FoundBlob, { keyArn, context, plaintex
  * Returns the error code of a refused call. Throws Failure if the error ends the run: there was no response,
  * the credentials are invalid, or the disk is full.
  */
-export function refusalOf(side: string, error: unknown): string {
+function refusalOf(side: string, error: unknown): string {
   if (error instanceof ApiFailure) throwIfFatal(fromApiFailure(error));
   const code = error instanceof ApiFailure ? error.code : error instanceof KMSServiceException && error.name;
   if (code === false || isOutage(error))

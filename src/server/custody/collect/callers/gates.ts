@@ -53,7 +53,7 @@ export interface Gate {
   readonly conditions?: readonly string[];
 }
 
-export const ASSUME_ROLE = 'sts:AssumeRole';
+const ASSUME_ROLE = 'sts:AssumeRole';
 export const ASSUME_WITH_TOKEN = 'sts:AssumeRoleWithWebIdentity';
 export const FEDERATE = 'sts:GetFederationToken';
 const CREATE_ACCESS_KEY = 'iam:CreateAccessKey';

@@ -40,7 +40,7 @@ import { keyNameOf, resolveMaterial } from './objects.ts';
  * Returns a pseudo-key that stands for unencrypted content, or for a data key in the volume host's memory, so
  * that the rules for keys apply to both.
  */
-export function volumeKeyHistory(id: typeof UNENCRYPTED | typeof VOLUME_KEY, disk: Disk): KeyHistory {
+function volumeKeyHistory(id: typeof UNENCRYPTED | typeof VOLUME_KEY, disk: Disk): KeyHistory {
   const begin = { time: disk.earlier.length > 0 ? 0 : disk.created, entry: '' };
   const storagePeriods = id === UNENCRYPTED ? [{ begin }] : [];
   return {

@@ -27,7 +27,7 @@ import { withCommit } from '../../database/with-commit.ts';
 import { type EarlierStates, RowLog, type RowLogParts } from './row-log.ts';
 import { ABSENT, keyOf, refOf, stateOf } from './state-map.ts';
 
-export const ROWS_REFUSED = 'RowsRefused';
+const ROWS_REFUSED = 'RowsRefused';
 export const REFUSAL_MESSAGE = 'rows of the database contradict the audit log, and are refused';
 
 export interface RefusedRow extends RowRef {

@@ -79,7 +79,7 @@ export interface StoreExtension {
 }
 
 /** A part of the search for an account's blocks. */
-export interface FoundBlocks {
+interface FoundBlocks {
   /** Their first indexes, in the order of the search. */
   readonly firsts: readonly number[];
   /** If the search is not complete, the first index of the last block that it has examined. */

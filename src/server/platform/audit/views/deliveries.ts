@@ -67,7 +67,7 @@ export const xksTopic = (keyArn: string): string => `xks/${keyArn}`;
  * issuer.
  */
 export const federatedHolder = (account: string): string => `${account}/federated`;
-export const ANONYMOUS_HOLDER = 'anybody';
+const ANONYMOUS_HOLDER = 'anybody';
 /**
  * The holder if an entry's body was erased. Under `ISSUED` with an empty `of`, it means that whole entries
  * were lost before they were read.
@@ -308,7 +308,7 @@ function record(put: Put<Delivery>, topic: string | undefined, delivery: Deliver
 }
 
 /** Returns the name of a delivery within its topic. */
-export const pairOf = ({ holder, accessKeyId, of }: Delivery): string => `${holder}/${accessKeyId ?? of}`;
+const pairOf = ({ holder, accessKeyId, of }: Delivery): string => `${holder}/${accessKeyId ?? of}`;
 
 /** Returns the ARN in a material's name, `kms <key ARN> <material id>`. */
 const keyOf = (material: unknown): string | undefined => /^kms (\S+)/.exec(String(material))?.[1];

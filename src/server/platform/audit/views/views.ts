@@ -15,7 +15,7 @@ import { type KeyUsage, keyUsage, trackingStart } from './last-usage.ts';
 /** The name of the snapshot. */
 const VIEWS = 'views';
 
-export interface LastUsage {
+interface LastUsage {
   /** The last successful cryptographic use of the key. */
   readonly last: KeyUsage | undefined;
   /** Since when uses are tracked, in ms since the epoch. */

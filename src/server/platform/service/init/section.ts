@@ -33,7 +33,7 @@ export interface InitSection<Item = object> {
 /** An item is applied in its `region`, by default that of its document. */
 export type InitItem = Readonly<Record<string, unknown>> & { readonly region?: string };
 
-export interface InitContext {
+interface InitContext {
   readonly history: InitHistory;
   /** The folder against which relative paths are resolved. */
   readonly folder: string;

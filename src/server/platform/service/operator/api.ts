@@ -12,7 +12,7 @@ import type { OperatorOperation } from './operation.ts';
  *       interface OperatorApi extends ApiOf<typeof operatorOperations> {}
  *     }
  */
-export interface OperatorApi extends Record<never, never> {}
+interface OperatorApi extends Record<never, never> {}
 
 /** The entries for a function that returns a list of operations. */
 export type ApiOf<List extends (started: never) => readonly OperatorOperation[]> = {

@@ -23,7 +23,7 @@ type Input = Readonly<Record<string, Json>>;
  * The condition keys whose values come from the request (KMS developer guide, "Condition keys"). Those that
  * describe the KMS key apply to all operations.
  */
-export type ConditionKey = `kms:${
+type ConditionKey = `kms:${
   | 'BypassPolicyLockoutSafetyCheck'
   | 'DataKeyPairSpec'
   | 'EncapsulationAlgorithm'

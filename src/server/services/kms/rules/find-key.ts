@@ -49,7 +49,7 @@ const acrossAccounts: ReadonlySet<string> = new Set([
 ]);
 
 /** Returns whether the key belongs to an account other than the caller's. */
-export const isForeign = ({ accountRegion }: KeyName, call: KmsCall): boolean =>
+const isForeign = ({ accountRegion }: KeyName, call: KmsCall): boolean =>
   accountRegion.account !== call.account;
 /** Returns whether `account` is not the caller's and the operation does not allow cross-account use. */
 const isOutOfReach = (account: AccountId, call: KmsCall): boolean =>

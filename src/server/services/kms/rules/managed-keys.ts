@@ -21,7 +21,7 @@ export function requireManagedKeyAccess(key: KeyRecord, action: string, caller: 
 }
 
 /** Creates the error for an action that the policy of an AWS managed key does not allow. */
-export const notAllowed = (caller: Caller, action: string, resource: string): ServiceError =>
+const notAllowed = (caller: Caller, action: string, resource: string): ServiceError =>
   accessDenied(
     `User: ${caller.arn} is not authorized to perform: ${action} on resource: ${resource} ` +
       `because no resource-based policy allows the ${action} action`,

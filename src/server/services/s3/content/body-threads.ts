@@ -42,7 +42,7 @@ export interface NewBody {
  * The steps of writing a body, in the order in which they are sent. `write` and `digests` each pass a range
  * of the shared memory. `digests` passes the last range.
  */
-export type BodyStep =
+type BodyStep =
   | { readonly do: 'write' | 'digests'; readonly start: number; readonly size: number }
   | { readonly do: 'finish'; readonly sealedManifest: Uint8Array }
   | { readonly do: 'abort' };
@@ -62,7 +62,7 @@ export interface BodyReply {
 }
 
 /** A system error as plain data, because an Error loses its `code` when it is sent to another thread. */
-export interface BodyFailure {
+interface BodyFailure {
   readonly message: string;
   readonly code: string | undefined;
 }

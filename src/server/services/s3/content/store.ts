@@ -12,7 +12,7 @@ import type { Packed, Packs } from './packs.ts';
 /**
  * The location of content: its generation (a unique random name), and its place in a pack if it is in one.
  */
-export interface ContentName {
+interface ContentName {
   readonly generation: string;
   readonly place?: PackLocation | undefined;
 }

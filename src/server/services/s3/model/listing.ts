@@ -21,7 +21,7 @@ export interface ListRequest {
   readonly max: number;
 }
 
-export interface Listed<Row> {
+interface Listed<Row> {
   readonly key: string;
   /** Undefined for a common prefix. */
   readonly row: Stored<Row> | DamagedRow | undefined;

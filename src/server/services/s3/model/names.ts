@@ -61,8 +61,6 @@ export const objectArn = (bucket: string, key: string): string => `${bucketArn(b
 /** The encryption context entry that binds a data key to the ARN of its object or bucket. */
 export const CONTEXT_KEY = 'aws:s3:arn';
 
-export const S3_PRINCIPAL = 's3.amazonaws.com';
-
 /** Identifies an object version. Without `version`, it is the current one. */
 export interface ObjectName {
   readonly key: string;

@@ -5,7 +5,7 @@
 import { incompleteBody } from '../../../platform/api/rest-xml/error.ts';
 import { malformedForm, requestTimeout, tooManyFields } from '../errors.ts';
 
-export interface FormFile {
+interface FormFile {
   /** Undefined if the file was sent as a plain field. */
   readonly fileName: string | undefined;
 }

@@ -17,7 +17,7 @@ import { type BucketRow, blockSettings, type PublicAccessBlock } from '../rows.t
 import type { S3Call } from '../s3.ts';
 
 /** Builds the settings by calling `isOn` for each of them. */
-export const blockOf = (isOn: (name: (typeof blockSettings)[number]) => boolean): PublicAccessBlock => ({
+const blockOf = (isOn: (name: (typeof blockSettings)[number]) => boolean): PublicAccessBlock => ({
   BlockPublicAcls: isOn('BlockPublicAcls'),
   IgnorePublicAcls: isOn('IgnorePublicAcls'),
   BlockPublicPolicy: isOn('BlockPublicPolicy'),
@@ -25,16 +25,7 @@ export const blockOf = (isOn: (name: (typeof blockSettings)[number]) => boolean)
 });
 
 /** The default for new buckets, as on AWS since April 2023. */
-export const everythingBlocked = blockOf(() => true);
-
-/** Returns `block` with the settings of `minimum` turned on, or undefined if they are all on already. */
-export function stricterBlock(
-  block: PublicAccessBlock | undefined,
-  minimum: PublicAccessBlock | undefined,
-): PublicAccessBlock | undefined {
-  if (!blockSettings.some((name) => minimum?.[name] && !block?.[name])) return undefined;
-  return blockOf((name) => Boolean(block?.[name] || minimum?.[name]));
-}
+const everythingBlocked = blockOf(() => true);
 
 /** Parses the body of PutPublicAccessBlock. Omitted settings are off. */
 export function parsePublicAccessBlock(body: Buffer): PublicAccessBlock {

@@ -10,7 +10,7 @@ import { objectTagLimit, parseTagList, type Tags } from '../tags.ts';
 import { checkTransitions, type Transition } from './transitions.ts';
 
 /** Selects the objects of a rule. An object must meet all conditions. */
-export interface LifecycleFilter {
+interface LifecycleFilter {
   readonly prefix?: string;
   readonly tags?: Tags;
   /**

@@ -45,7 +45,7 @@ export const parseUploadName = (name: string) => ({
 /** Returns the upload id that clients see. */
 export const idOf = ({ id }: StoredUpload): string => id.slice(-ID_SIZE);
 /** Returns the row id of the upload that a part belongs to. */
-export const uploadOf = ({ id }: Pick<StoredPart, 'id'>): string => id.slice(0, -PART_DIGITS - 1);
+const uploadOf = ({ id }: Pick<StoredPart, 'id'>): string => id.slice(0, -PART_DIGITS - 1);
 export const numberOf = ({ id }: StoredPart): number => Number(id.slice(-PART_DIGITS));
 
 /** Throws InvalidArgument unless the text is an integer from 1 to PARTS_MAX. */

@@ -12,7 +12,7 @@ import { newVersionId, orderOfId } from './version-rows.ts';
  * The gap that is left before a predicted id. Other calls can add this many versions before that id is no
  * longer the newest.
  */
-export const ORDER_GAP = 1000;
+const ORDER_GAP = 1000;
 
 /** Returns an id for a version that is committed later, or undefined unless versioning is enabled. */
 export async function predictVersion(
