@@ -1,4 +1,4 @@
-/** The project's files as the house rules read them. */
+/** The project's files as the architecture tests read them. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ignore from 'ignore';
@@ -27,10 +27,6 @@ const tokens = /\/\/[^\n]*|\/\*[\s\S]*?\*\/|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n]
 /** The source without its comments. */
 export const withoutComments = (text: string): string =>
   text.replace(tokens, (token) => (token.startsWith('/') ? ' ' : token));
-
-/** The string and template literals of the source, with their quotes. */
-export const stringsOf = (text: string): readonly string[] =>
-  (text.match(tokens) ?? []).filter((token) => !token.startsWith('/'));
 
 /** The source without comments and without what is said in strings. */
 export const codeOnly = (text: string): string =>

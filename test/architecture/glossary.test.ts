@@ -1,0 +1,24 @@
+/** Keeps the terms of the two glossaries unambiguous in the code. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { read, sourceFiles } from './source.ts';
+
+test('a type that is named after a term of the glossary is declared once, and none is named Mark', () => {
+  const glossaries = read('docs/reference/glossary.md') + read('docs/internals/glossary.md');
+  const terms = [...glossaries.matchAll(/^\| \*\*([^*]+)\*\*/gm)].map(([, term = '']) =>
+    term.toLowerCase().replaceAll(' ', ''),
+  );
+  const types = sourceFiles()
+    .filter((path) => !path.startsWith('src/base/aws/shapes/'))
+    .flatMap((path) =>
+      [...read(path).matchAll(/^(?:export )?(?:class|interface|type) (\w+)/gm)].map(([, name = '']) => ({
+        name,
+        path,
+      })),
+    );
+  const ambiguous = [...Map.groupBy(types, ({ name }) => name.toLowerCase())]
+    .filter(([name, { length }]) => name === 'mark' || (terms.includes(name) && length > 1))
+    .flatMap(([, all]) => all.map(({ name, path }) => `${path}: ${name}`));
+  assert.ok(terms.length > 50);
+  assert.deepEqual(ambiguous, []);
+});
