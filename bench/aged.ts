@@ -7,8 +7,8 @@
  * more. The first 10,000 objects are uploaded, and clients read those. The others are copies
  * (copied-objects.ts). With the defaults the folder takes about 6 GB, and as much again for the snapshot.
  *
- * The run fails if the front needs 512 MiB, a use of a key or a read of an object takes 250 ms, a change
- * takes 500 ms, or Encrypt costs 10 % more CPU time than on a new server.
+ * The run fails if the API process needs 512 MiB, a use of a key or a read of an object takes 250 ms, a
+ * change takes 500 ms, or Encrypt costs 10 % more CPU time than on a new server.
  */
 import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';

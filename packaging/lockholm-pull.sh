@@ -19,7 +19,7 @@ umask 077
 export LC_ALL=C RSYNC_RSH='ssh -o BatchMode=yes -o ForwardAgent=no -o UpdateHostKeys=no -o ConnectTimeout=60'
 
 # The server keeps writing, so each part is fetched before the files that it names. The markers of pruning
-# come last, so that verifying notices if the server has removed what these points need.
+# come last, so that verifying notices if the server has removed what these recovery points need.
 parts=(end points content 'repository.json snapshots ranges files clusters removing retired' 'start thinned')
 run_pattern='[0-9]*T[0-9]*Z'
 
@@ -161,7 +161,7 @@ if [ -n "$previous" ] && ! cmp --silent "$previous/repository.json" .new/reposit
   keep ''
   fail "$FOLDER/$run has another repository than $previous. Unless you have replaced it, suspect an intruder."
 fi
-# Even an idle server writes a point every minute.
+# Even an idle server writes a recovery point every minute.
 if [ -n "$previous" ] && [[ ! $(newest_point .new) > $(newest_point "$previous") ]]; then
   fail "The repository has no new point since $previous, so there is no new run. Check the server's backup."
 fi

@@ -44,7 +44,7 @@ export const cpuSeconds = (...roots: readonly number[]): number | undefined => {
   return ticks / TICKS_PER_SECOND;
 };
 
-/** Returns the peak resident memory of the largest child of the supervisor, which is the front. */
+/** Returns the peak resident memory of the largest child of the supervisor, which is the API process. */
 export function peakMib(pid: number): number {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ');
   const peaks = children.map((child) => /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${child}/status`, 'utf8')));

@@ -18,7 +18,7 @@ const MAY_ASK = [
   'api-process/main.ts',
   // It refuses combinations of settings before there is a deployment.
   'settings/',
-  // It has the root key, so it must not load the front's code.
+  // It has the root key, so it must not load the API process's code.
   'supervisor/',
   // The report states that more machines hold the seal.
   'custody/',
@@ -26,7 +26,7 @@ const MAY_ASK = [
   // These list the nodes, and the certificates of the database.
   'operator/operations/get-status.ts',
   'operator/tls/trust-list.ts',
-  // Services cannot import the front. They see `Peers`, which a single server lacks.
+  // Services cannot import the API process. They see `Peers`, which a single server lacks.
   'services/ebs/operations/complete-snapshot.ts',
   'services/ebs/operations/put-snapshot-block.ts',
   'services/ec2/attachments.ts',

@@ -103,7 +103,7 @@ test('profiles that are the source of each other are refused', async (t) => {
   await assert.rejects(loadProfile({ data, profile: 'a' }, env), /circle/);
 });
 
-test('the files of a data folder, which the front can write, never make a command run a program', async (t) => {
+test('the files of a data folder, which the API process can write, never make a command run a program', async (t) => {
   const { data, env, program, write, hasRun } = createHome(t);
   write('data/config', `[default]\n${SERVER}${program}`);
   write('data/credentials', `[default]\n${program}aws_access_key_id = HALF\n`);
@@ -117,7 +117,7 @@ test('the files of a data folder, which the front can write, never make a comman
   assert.ok(!hasRun());
 });
 
-test('the front cannot avoid that check by replacing its file with a link', async (t) => {
+test('the API process cannot avoid that check by replacing its file with a link', async (t) => {
   const { data, env, program, write, hasRun } = createHome(t);
   mkdirSync(join(data, 'other'));
   write('data/other/config', `[default]\n${SERVER}${program}`);
@@ -127,7 +127,7 @@ test('the front cannot avoid that check by replacing its file with a link', asyn
   assert.ok(!hasRun());
 });
 
-test("the front cannot have AWS's SDK run a program either", async (t) => {
+test("the API process cannot have AWS's SDK run a program either", async (t) => {
   const { data, env, program, write, hasRun } = createHome(t);
   write('data/config', `[default]\n${SERVER}sso_session = any\nsso_role_name = any\n${program}`);
   const named = { ...env, AWS_CONFIG_FILE: join(data, 'config') };
@@ -135,14 +135,14 @@ test("the front cannot have AWS's SDK run a program either", async (t) => {
   assert.ok(!hasRun());
 });
 
-test('a token for a web identity never goes to an address that only the front has written', async (t) => {
+test('a token for a web identity never goes to an address that only the API process has written', async (t) => {
   const { data, env, write } = createHome(t);
   write('data/config', `[default]\n${SERVER}`);
   const pod = { AWS_ROLE_ARN: 'role', AWS_WEB_IDENTITY_TOKEN_FILE: join(data, 'config') };
   await assert.rejects(loadProfile({ data }, { ...env, ...pod }), /only to a server that you name/);
 });
 
-test("the front cannot make a migration's source run a program", async (t) => {
+test("the API process cannot make a migration's source run a program", async (t) => {
   const { data, env, program, write } = createHome(t);
   write('data/config', `[profile old]\n${program}`);
   const named = { ...env, AWS_CONFIG_FILE: join(data, 'config') };

@@ -118,7 +118,7 @@ test('a restore tolerates a zone without a machine, but no other failure to crea
   assert.match(stderr, /New keys need an HSM in b too/);
 });
 
-test('a lost machine is not given up without the secrets of its clusters', async (t) => {
+test('a lost machine is not marked as lost without the secrets of its clusters', async (t) => {
   const { replaceMachine, removeSecret } = setUp(t, {}, [machine]);
   removeSecret('customerCA.crt');
   assertRefused(await replaceMachine(), /^lockholm: \S+ is NOT restored, because secrets does not have/);
@@ -133,7 +133,7 @@ test('a machine that still answers is not replaced', async (t) => {
   assertRefused(await replaceMachine(), /old\.test still answers, so it is not replaced/);
 });
 
-test('a machine that was given up cannot replace another', async (t) => {
+test('a machine that was marked as lost cannot replace another', async (t) => {
   const own = { ...machine, MachineId: tenantMachineId(account, 'own'), GivenUp: 1 };
   assertRefused(await setUp(t, {}, [own]).replaceMachine(), /This machine was marked as lost/);
 });

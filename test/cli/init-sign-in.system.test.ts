@@ -70,7 +70,7 @@ test('after one init, the members of one group administer the company’s accoun
   await server.run('audit checkpoint');
   const verified = await lockholm(weekly.split(' '), { env: { XDG_STATE_HOME: folder } });
   assert.equal(verified.code, 0, verified.stderr);
-  // It parses what the front writes, so it must be unable to read the seal.
+  // It parses what the API process writes, so it must be unable to read the seal.
   const [saved = ''] = globSync(join(folder, 'lockholm/checkpoints/*'));
   rmSync(saved);
   symlinkSync(parse(readFileSync(server.config, 'utf8')).seal, saved);

@@ -119,7 +119,7 @@ for (const [flags, code, message] of [
     assert.deepEqual([run.code, readdirSync(cwd, { recursive: true })], [code, before]);
   });
 
-test('lone snapshots get a folder beside the backup, but not under custodians or for a bucket', async () => {
+test('on-demand backups get a folder beside the backup, but not under custodians or for a bucket', async () => {
   const folderOf = async (flags: Record<string, string>) => (await planOf(flags)).settings.onDemandBackups;
   assert.equal(await folderOf({ backup: at('backup/repository') }), at('backup/repository-snapshots'));
   assert.equal(await folderOf({ backup: at('backup') }), null, 'beside a whole disk is another disk');
@@ -174,7 +174,7 @@ test('sign-in opens the console to colleagues, unless a proxy decides its addres
   assert.equal((await planOf({ ...flags, 'trusted-proxies': '127.0.0.1' })).settings.consoleListen, null);
 });
 
-test('the custody report learns who runs the identity provider, and under which law', async () => {
+test('the custody report learns who runs the identity provider, and under which jurisdiction', async () => {
   const { settings } = await planOf({
     'sign-in': 'https://id.example.com/staff',
     'sign-in-client': 'lockholm',

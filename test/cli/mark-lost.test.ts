@@ -1,4 +1,4 @@
-/** What the commands that give up an HSM, a machine or a host check and show before they act. */
+/** What the commands that mark an HSM, a machine or a host as lost check and show before they act. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { PassThrough, Readable } from 'node:stream';
@@ -40,16 +40,16 @@ for (const [what, changes, loss] of [
   ['has another HSM', withOther('ACTIVE'), /has its keys only in hsm-other\./],
   ['has no backup, and only an empty HSM', withOther('CREATE_IN_PROGRESS'), /LOSES every key.*KMS keys: 2/],
 ] as const)
-  test(`giving up an HSM shows the loss of a cluster that ${what}`, async (t) => {
+  test(`marking an HSM as lost shows the loss of a cluster that ${what}`, async (t) => {
     assert.match((await withCluster(t, changes).run('hsm', 'mark-lost', 'hsm-lost', '--yes')).stderr, loss);
   });
 
-test('an unknown HSM is not given up', async (t) => {
+test('an unknown HSM is not marked as lost', async (t) => {
   const outcome = await withCluster(t).run('hsm', 'mark-lost', 'hsm-typo', '--yes');
   assertRefused(outcome, /No cluster in us-east-1 has the HSM hsm-typo/);
 });
 
-test('a tenant’s machine that is unknown or still answers is not given up', async (t) => {
+test('a tenant’s machine that is unknown or still answers is not marked as lost', async (t) => {
   const { run } = scriptServer(t, registerMachines, {
     ListHsmMachines: { Machines: [hsmMachine({ MachineId: 'machine_a', Connected: true })] },
   });
@@ -96,7 +96,7 @@ for (const [kind, preview, operation] of [
     assert.deepEqual(operations(), [preview, `Request${operation}`]);
   });
 
-  test(`the id of an earlier ${kind} does not give up its replacement`, async (t) => {
+  test(`the id of an earlier ${kind} does not mark its replacement as lost`, async (t) => {
     const machines = [listed(kind, 'old', { State: 'given-up' }), listed(kind, 'new')];
     const { giveUp, operations } = await withMachines(t, machines);
     assert.deepEqual([(await giveUp('old')).code, operations()], [0, []]);
@@ -114,7 +114,7 @@ test('a name means the lost host, and neither its replacement nor a tenant’s m
   assert.deepEqual(operations(), ['GiveUpHsmHost', 'GiveUpHsmHost']);
 });
 
-test('a name of two lost machines, and a kind that cannot be given up, are refused', async (t) => {
+test('a name of two lost machines, and a kind that cannot be marked as lost, are refused', async (t) => {
   const { giveUp, operations } = await withMachines(t, [
     listed('hsm-host', 'a'),
     listed('volume-host', 'b'),

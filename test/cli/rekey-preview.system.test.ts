@@ -197,7 +197,7 @@ test('another account that uses the bucket is named, since its own policies cann
   }
 });
 
-test('a key that outsiders can use makes the custody answer worse, and an equal key does not', async () => {
+test('a key that external principals can use makes the custody answer worse, and an equal key does not', async () => {
   await createBucket('private', await createKey());
   const equal = await preview('private', await createKey());
   assert.deepEqual([equal.Losses, equal.Worse, equal.Unchecked], [[], [], []]);

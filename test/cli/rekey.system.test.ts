@@ -97,7 +97,7 @@ test('every version moves in place, and no longer needs its old key', async () =
   assert.match(await expectRekeyed(0, Bucket, '--key', keyArn), /newest material: 8\.\n$/);
 });
 
-test('versions are judged by their material, also with bucket keys, under a lock and after a rewrap', async () => {
+test('versions are evaluated by their material, also with bucket keys, under a lock and after a rewrap', async () => {
   const Bucket = 'rotated';
   const KeyId = await newKey();
   await s3.createBucket({ Bucket, ObjectLockEnabledForBucket: true });

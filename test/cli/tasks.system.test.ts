@@ -110,7 +110,7 @@ test('the commands that are printed for an object with a hostile name run as pri
   const follow = (shown: string, line: RegExp) =>
     run((line.exec(shown)?.[0] ?? assert.fail(shown)).replace('NEW_KEY', 'payroll'));
   const hint = /lockholm custody ask .*/.exec(await run('lockholm custody report "$(cat name)"'))?.[0];
-  // A new key helps against an intruder, but not against the provider.
+  // A new key helps against an attacker, but not against the provider.
   const advice = await run(`${hint?.replace('ask provider', 'ask intruder')} --steps`, 3);
   const moved = await follow(advice, /lockholm key rekey .*/);
   assert.match(moved, /: 1\. Already under the newest material: 0/);

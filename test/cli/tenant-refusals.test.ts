@@ -60,7 +60,7 @@ test('account secure --json lists the keys that each of its calls deactivated', 
   assert.deepEqual(JSON.parse((await run(...SECURE, '--json')).stdout), { ...result, Deactivated: keys });
 });
 
-test('a tenant cannot declare the law of a provider without naming one', async (t) => {
+test('a tenant cannot declare the jurisdiction of a provider without naming one', async (t) => {
   const { run } = scriptServer(t, registerCustody);
   for (const provider of [[], ['--provider', OWN_HARDWARE]])
     assertRefused(

@@ -145,7 +145,7 @@ test('a Deny stops a user, and a federated session is always refused', async () 
   await assert.rejects(add(user), /explicit deny/);
 });
 
-test('a Deny of DeleteHsm or CreateHsm also stops giving up and restoring an HSM', async () => {
+test('a Deny of DeleteHsm or CreateHsm also stops marking an HSM as lost and restoring it', async () => {
   await clientOf(bank.root).iam('PutUserPolicy', {
     UserName: 'administrator',
     PolicyName: 'keep-hsms',

@@ -264,7 +264,7 @@ test('an earlier answer is not shown when the question now fails', async (t) => 
   assert.equal(await page.locator('.headline, .readers').count(), 0);
 });
 
-test('a tenant records its own law', async (t) => {
+test('a tenant records its own jurisdiction', async (t) => {
   const page = await open(t, '/');
   await page.getByRole('button', { name: 'Your jurisdiction' }).click();
   await page.keyboard.type('France');

@@ -236,8 +236,8 @@ const origins = {
 } as const;
 
 /**
- * Facts about uses of the key through the front: by a credential, or by an operator's act that custodians
- * approve.
+ * Facts about uses of the key through the API process: by a credential, or by an operator's act that
+ * custodians approve.
  */
 function useFacts(a: Arrangement): readonly FactWithoutBasis[] {
   const usable = a.running && !a.deleted && (a.inKms !== 'never' || a.hsm?.connected === true);

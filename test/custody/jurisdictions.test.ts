@@ -1,4 +1,4 @@
-/** The laws, their names, and which of them contain each other. */
+/** The jurisdictions, their names, and which of them contain each other. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -18,13 +18,13 @@ test('each of the 249 countries and territories, the EU and the EEA is found by 
       assert.equal(parseJurisdiction(name), each, name);
 });
 
-test('aliases name one law, and other regions none', () => {
+test('aliases name one jurisdiction, and other regions none', () => {
   for (const name of ['USA', 'us', 'U.S.', 'the United States']) assert.equal(parseJurisdiction(name), 'US');
   for (const name of ['UN', 'ZZ', 'Bavaria', 'Germny', 'n/a', '', 'constructor'])
     assert.equal(parseJurisdiction(name), undefined);
 });
 
-test('two laws overlap if either contains the other', () => {
+test('two jurisdictions overlap if either contains the other', () => {
   const overlaps = (pair: string) => {
     const [one = '', other = ''] = pair.split(' ');
     assert.equal(jurisdictionsOverlap(law(one), law(other)), jurisdictionsOverlap(law(other), law(one)));

@@ -110,7 +110,7 @@ test('past exposure is still reported after host, seal or key change', () => {
   );
 });
 
-test("an object is judged by the material that encrypted it, not by the key's current material", () => {
+test("an object is evaluated by the material that encrypted it, not by the key's current material", () => {
   const rotated = also(
     arrange({ inKms: 'never', hsm: { ...cluster, connected: false, state: 'stopped' } }),
     { fact: 'material', key: KEY, material: 'newer' },

@@ -184,7 +184,7 @@ test('every arrangement of the table has its case', () => {
   );
 });
 
-test('plaintext passes through the operator whenever its front serves the data', () => {
+test('plaintext passes through the operator whenever its API process serves the data', () => {
   for (const hsm of [undefined, cluster, tenantsCluster]) {
     const table = cellsOf(arrange(hsm ? { ...inHsm, hsm } : {}));
     assert.equal(table.get('operator-as-one P'), 'alone');

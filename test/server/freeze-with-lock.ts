@@ -1,6 +1,6 @@
 /**
- * Preloaded into the supervisor, it freezes the first front once that has the rotation's lock. FROZEN_MARK is
- * a new file.
+ * Preloaded into the supervisor, it freezes the first API process once that has the rotation's lock.
+ * FROZEN_MARK is a new file.
  */
 import { preloadIntoApiProcess } from '../support/preload.ts';
 

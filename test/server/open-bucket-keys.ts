@@ -1,6 +1,6 @@
 /**
- * Preloaded into the supervisor, it makes the front answer SIGUSR2 by logging how many bucket keys it can
- * still reach.
+ * Preloaded into the supervisor, it makes the API process answer SIGUSR2 by logging how many bucket keys it
+ * can still reach.
  */
 import { preloadIntoApiProcess } from '../support/preload.ts';
 

@@ -1,6 +1,7 @@
 /**
- * A minimal front for tests of the supervisor: `api-process-fixture.ts <folder> <mode>`. It writes its port
- * to a file, and answers GET with 16 random bytes of the fast engine and the domain's epoch of the slow one.
+ * A minimal API process for tests of the supervisor: `api-process-fixture.ts <folder> <mode>`. It writes its
+ * port to a file, and answers GET with 16 random bytes of the fast engine and the domain's epoch of the slow
+ * one.
  */
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';

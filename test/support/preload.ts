@@ -1,6 +1,6 @@
 import { ChildProcess } from 'node:child_process';
 
-/** Makes each front that this supervisor starts run `source` first. */
+/** Makes each API process that this supervisor starts run `source` first. */
 export function preloadIntoApiProcess(source: string): void {
   const prototype = ChildProcess.prototype as unknown as { spawn(options: { args: string[] }): unknown };
   const { spawn } = prototype;

@@ -27,7 +27,8 @@ export interface TestServer {
   /** SIGTERM; resolves with the exit code. Removes the data folder unless it was given. */
   stop(): Promise<number | null>;
   /**
-   * SIGKILL to the supervisor; resolves when it and its front are gone. The data folder stays until `stop`.
+   * SIGKILL to the supervisor; resolves when it and its API process are gone. The data folder stays until
+   * `stop`.
    */
   kill(options?: { readonly waitsForFront: false }): Promise<void>;
 }
@@ -163,7 +164,7 @@ export async function startProcess(
         const apiProcess = how?.waitsForFront === false ? undefined : partsOf(child.pid ?? 0).get('front');
         child.kill('SIGKILL');
         await exited;
-        // The front writes to the data folder until it notices. A frozen one never does.
+        // The API process writes to the data folder until it notices. A frozen one never does.
         if (apiProcess !== undefined) await survivors([apiProcess], 5000);
         requireNoAlarm();
       },

@@ -1,4 +1,4 @@
-/** A supervisor in its own process: `supervisor-fixture.ts <folder> <mode of the front> <drain ms>`. */
+/** A supervisor in its own process: `supervisor-fixture.ts <folder> <mode of the API process> <drain ms>`. */
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

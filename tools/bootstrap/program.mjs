@@ -10,7 +10,7 @@ import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync 
 import { dirname, join } from 'node:path';
 import { Failure, inRoot, pinnedNode, root, run } from './project.mjs';
 
-/** The kinds of builds, and the module that each adds to the front. */
+/** The kinds of builds, and the module that each adds to the API process. */
 export const API_PROCESS_MODULES = { clone: '', test: 'test/support/check-bounds.ts' };
 /** @typedef {keyof typeof API_PROCESS_MODULES} Kind */
 

@@ -16,7 +16,7 @@ export interface Result extends Omit<TestRun, 'output'> {
 
 const resultFile = (test: string) => inRoot('coverage', 'results', `${test}.json`);
 
-/** House rules judge the source's text, and the others run only a copy or a package of the project. */
+/** Architecture tests check the source's text, and the others run only a copy or a package of the project. */
 const UNMEASURED = [
   'test/architecture/*',
   'test/system/platforms/*',

@@ -1,8 +1,8 @@
 /**
  * node tools/release/bundle.ts <folder> [module] [hidden]: bundles each program of src/ with its libraries.
- * Common modules go to `shared/`, and those of the front to `api-process/`. Unbundled, a server spends most
- * of its startup time loading a thousand modules. Tests name a module to add to the front. Coverage asks for
- * `hidden` source maps, which no bundle refers to.
+ * Common modules go to `shared/`, and those of the API process to `api-process/`. Unbundled, a server spends
+ * most of its startup time loading a thousand modules. Tests name a module to add to the API process.
+ * Coverage asks for `hidden` source maps, which no bundle refers to.
  */
 import { basename } from 'node:path';
 import { type CodeSplittingGroup, type OutputOptions, type Plugin, rolldown } from 'rolldown';

@@ -1,6 +1,6 @@
 /**
  * node tools/release/precompile.ts FOLDER: compiles the front of a build into that build's compile cache.
- * Other processes fill the cache when they first run, but the sandbox lets the front only read it.
+ * Other processes fill the cache when they first run, but the sandbox lets the API process only read it.
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';

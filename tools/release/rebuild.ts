@@ -87,6 +87,7 @@ await main(async () => {
   if (changeTimes(kind) !== before) return;
   rmSync(folder, { recursive: true, force: true });
   renameSync(made, folder);
-  // The cache is keyed by paths, so this comes last. If it is interrupted, the front only starts more slowly.
+  // The cache is keyed by paths, so this comes last. If it is interrupted, the API process only starts more
+  // slowly.
   execFileSync(process.execPath, ['--disable-sigusr1', inRoot('tools/release/precompile.ts'), folder]);
 });

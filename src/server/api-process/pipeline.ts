@@ -63,7 +63,7 @@ export async function openPipeline(
       isInternal && caller.accessKeyId === undefined
         ? undefined
         : checkCredential(credentials, caller, record.owners),
-    // A call that began before a hand-over may have committed after the last point.
+    // A call that began before a hand-over may have committed after the last recovery point.
     beforeAnswer: (call) =>
       membership.beforeAnswer(call)?.then(() => handOver.check(call)) ?? handOver.check(call),
     clientOf: clientOf(addressMatcher(settings.trustedProxies)),

@@ -15,8 +15,8 @@ import type { RecoveryPoint } from './repository/recovery-point.ts';
 import type { BackupSource } from './write/source.ts';
 
 /**
- * Rejects with BackupError `behind` if the server that wrote the point is still in another folder of this
- * machine.
+ * Rejects with BackupError `behind` if the server that wrote the recovery point is still in another folder of
+ * this machine.
  */
 export async function refuseCopiedFolder(
   { folder, timeline, time }: RecoveryPoint,
@@ -42,7 +42,8 @@ async function hasOriginal(
   const own = await stat(storePath(data), { bigint: true });
   const other = await stat(storePath(folder), { bigint: true });
   if (own.dev === other.dev && own.ino === other.ino) return false;
-  // The sandbox shows only the file's age. A server set up there after a move is newer than the point.
+  // The sandbox shows only the file's age. A server set up there after a move is newer than the recovery
+  // point.
   if (await isRefusedBySandbox(nodePath(folder))) return (await stat(nodePath(folder))).mtimeMs <= pointTime;
   return (await readFile(nodePath(folder), 'utf8')).trim() === writer;
 }

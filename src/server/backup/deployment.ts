@@ -49,12 +49,12 @@ export interface BackupDeployment {
   readonly hasOwnContent: boolean;
   /** Whether the bundles of the log's tree are files in the data folder. */
   readonly hasTileFiles: boolean;
-  /** Returns the folder that a point names as its origin, if the data is in one. */
+  /** Returns the folder that a recovery point names as its origin, if the data is in one. */
   pointFolder(data: string): string | undefined;
 
   /** How long the caller of a change that is already in force waits for the backup, in milliseconds. */
   readonly briefWaitMs: number;
-  /** How long a point may make no progress before the repository counts as down, in milliseconds. */
+  /** How long a recovery point may make no progress before the repository counts as down, in milliseconds. */
   readonly idleMs: number;
   /**
    * Whether a stop of this API process also ends the writes to volumes and HSMs, because no other serves

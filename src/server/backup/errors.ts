@@ -65,7 +65,7 @@ export const changedPoints = (): BackupError =>
   new BackupError('unavailable', 'another process has changed its recovery points');
 
 /**
- * The repository has a point that this server lacks, so the server may be missing revocations.
+ * The repository has a recovery point that this server lacks, so the server may be missing revocations.
  *
  * `isProven` is false if a wrong `--backup` or a forged point would cause the same error. In that case, a
  * single server stays in recovery mode across restarts only if it has custodians.
@@ -85,7 +85,7 @@ export class ReplacedError extends OutdatedError {
   }
 }
 
-/** This server wrote later points than it now has. So its data was rolled back, or it is a copy. */
+/** This server wrote later recovery points than it now has. So its data was rolled back, or it is a copy. */
 export class RolledBackError extends OutdatedError {
   readonly newestPoint: Readonly<{ hash: string; number: number }>;
   constructor(message: string, newestPoint: RolledBackError['newestPoint'], isProven: boolean) {
@@ -95,8 +95,8 @@ export class RolledBackError extends OutdatedError {
 }
 
 /**
- * Whether the error is about a point that may come from a successor of this server, but could equally come
- * from a restore drill or be forged.
+ * Whether the error is about a recovery point that may come from a successor of this server, but could
+ * equally come from a restore drill or be forged.
  */
 export const isUnprovenSuccessor = (error: unknown): error is OutdatedError =>
   error instanceof OutdatedError && !error.isProven && !(error instanceof RolledBackError);

@@ -35,14 +35,18 @@ export interface BackupRecord {
   readonly completed?: number;
   /** The domain keys and HSM images in the backup. Absent if the backup is empty. */
   readonly holds?: BackupFacts;
-  /** A repository's retention in days, and the number of its oldest point. */
+  /** A repository's retention in days, and the number of its oldest recovery point. */
   readonly days?: number;
   readonly firstPoint?: number;
-  /** The latest generation of the seal that has written a point. It is absent before the first rotation. */
+  /**
+   * The latest generation of the seal that has written a recovery point. It is absent before the first
+   * rotation.
+   */
   readonly seal?: number;
   /**
-   * The timeline that wrote to the repository last, and the number of its first point. A timeline is the
-   * history since a restore (`Point.timeline`). The field is absent until a restored server writes.
+   * The timeline that wrote to the repository last, and the number of its first recovery point. A timeline is
+   * the history since a restore (`RecoveryPoint.timeline`). The field is absent until a restored server
+   * writes.
    */
   readonly timeline?: Readonly<{ id: string; from: number }>;
   /** Set if the server has written to another repository since. */
@@ -60,7 +64,7 @@ export interface BackupRecord {
   readonly writer?: Readonly<Record<'node' | 'host', string>>;
   /** What a complete on-demand backup lacks. */
   readonly losses?: readonly string[];
-  /** The period in which some points lack content, because the repository was full. */
+  /** The period in which some recovery points lack content, because the repository was full. */
   readonly incomplete?: Readonly<{ from: number; to: number }>;
 }
 
@@ -80,9 +84,9 @@ export interface RemoteImages extends Omit<NonNullable<ClusterImage['remote']>, 
   /** Whether the seal of that machine can decrypt any of the images. */
   readonly hostOpens: boolean;
   /**
-   * The history of `since`, oldest first. Each pruning adds the time of the first point that it kept, and the
-   * new value of `since`. No point from that time on has an older image. An off-site backup may still have
-   * the pruned points.
+   * The history of `since`, oldest first. Each pruning adds the time of the first recovery point that it
+   * kept, and the new value of `since`. No point from that time on has an older image. An off-site backup may
+   * still have the pruned points.
    */
   readonly prunings?: readonly Pruning[];
 }
@@ -129,7 +133,7 @@ export function newBackupId(now: number): string {
   return `${time}-${randomUUID().slice(0, 8)}`;
 }
 
-/** Returns the record with the domain keys and HSM images of a point added. */
+/** Returns the record with the domain keys and HSM images of a recovery point added. */
 export function withPoint(
   record: BackupRecord,
   point: { readonly domainKeys: readonly number[]; readonly clusters: readonly ClusterImage[] },
@@ -150,7 +154,7 @@ export function withPoint(
   return { ...record, holds: { domainKeys, hsmImages, ...remote } };
 }
 
-/** Returns the record of a repository whose points between two times may lack content. */
+/** Returns the record of a repository whose recovery points between two times may lack content. */
 export function withIncompletePoints(record: BackupRecord, from: number, to: number): BackupRecord {
   const known = record.incomplete ?? { from, to };
   return { ...record, incomplete: { from: Math.min(from, known.from), to: Math.max(to, known.to) } };

@@ -39,8 +39,8 @@ export async function verifyCiphertext(client: ObjectStore, progress?: Progress)
   if (identity === undefined) damage.push(missingFile(IDENTITY_FILE).message);
   else if (identity.toString() !== identityText(identity.toString().split('"')[5] ?? ''))
     damage.push(`${IDENTITY_FILE} is damaged`);
-  // List the points before reading the start marker. A server that is pruning writes the marker first, so the
-  // points that it removes do not look like gaps.
+  // List the recovery points before reading the start marker. A server that is pruning writes the marker
+  // first, so the points that it removes do not look like gaps.
   const listed = (await listRecoveryPoints(keys, 1)).map(pointNumberOf);
   const first = await firstRetained(keys);
   const numbers = listed.filter((number) => number >= first);
@@ -54,7 +54,7 @@ export async function verifyCiphertext(client: ObjectStore, progress?: Progress)
 }
 
 /**
- * Checks everything that the seal can decrypt. For the points of an earlier seal, it checks only the
+ * Checks everything that the seal can decrypt. For the recovery points of an earlier seal, it checks only the
  * ciphertext.
  */
 export async function verifyBucket(

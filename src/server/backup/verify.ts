@@ -61,8 +61,8 @@ export function withProgress(repository: Repository, progress?: (bytes: number) 
 }
 
 /**
- * Checks the points from number `from` on. A server may write meanwhile. If it prunes, the check starts
- * again.
+ * Checks the recovery points from number `from` on. A server may write meanwhile. If it prunes, the check
+ * starts again.
  */
 export async function verifyRepository(repository: Repository, from = 1): Promise<VerifyResult> {
   for (;;) {
@@ -84,10 +84,12 @@ class Verification implements AsyncDisposable {
   readonly #collect = collectDamage(this.#damage);
   readonly #checked = new Set<string>();
   #unchecked: SpillFile | undefined;
-  /** The content that the last snapshot and the points after it report as lost. */
+  /** The content that the last snapshot and the recovery points after it report as lost. */
   #lost: string[] = [];
   #hasCaptures = false;
-  /** Pruning has removed the content that only points before this number need (write/superseded.ts). */
+  /**
+   * Pruning has removed the content that only recovery points before this number need (write/superseded.ts).
+   */
   #thinned = 0;
 
   constructor(repository: Repository) {
@@ -152,8 +154,8 @@ class Verification implements AsyncDisposable {
     for (const { copy } of summary.clusters) await this.#checkCopy(copy);
     await this.#checkContent(point, pending);
     const name = snapshotName(summary);
-    // Skip a snapshot that was never written, unless a point depends on it. If its content index exists, the
-    // snapshot was written, and so must exist too.
+    // Skip a snapshot that was never written, unless a recovery point depends on it. If its content index
+    // exists, the snapshot was written, and so must exist too.
     const traces = [name, numberedName('content', summary.number, `${summary.id}-all`)];
     const sizes = await Promise.all(traces.map((each) => this.#repository.size(each)));
     if (summary.hasChanges && summary.number > first && sizes.every((size) => size === undefined)) return;
@@ -170,7 +172,7 @@ class Verification implements AsyncDisposable {
   ): Promise<void> {
     if (content === null) return;
     if (pending.includes(name) && (await this.#repository.size(content)) === undefined) {
-      // Without the content of the first snapshot, no point is complete.
+      // Without the content of the first snapshot, no recovery point is complete.
       const list = number === 1 ? this.#lost : this.#notices;
       list.push(`${content} has not been written yet, so a restore would lack content`);
       return;

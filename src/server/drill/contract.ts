@@ -31,14 +31,14 @@ export interface RetrievalOptions extends DrillOptions {
   readonly bucket: string;
   /** The key of one object, a prefix that ends with a slash, or empty for the whole bucket. */
   readonly path: string;
-  /** Called with the bucket as the point has it, before any content is read. It may reject. */
+  /** Called with the bucket as the recovery point has it, before any content is read. It may reject. */
   checkBucket(bucket: BucketRow): Promise<void>;
 }
 
 export interface RetrievalCopy {
-  /** The time of the restored point, in milliseconds since the epoch. */
+  /** The time of the restored recovery point, in milliseconds since the epoch. */
   readonly time: number;
-  /** The damaged files of the repository. They may have hidden a later point. */
+  /** The damaged files of the repository. They may have hidden a later recovery point. */
   readonly damage: readonly string[];
   /** The Unix socket on which the copy answers S3's reads. */
   readonly socketPath: string;

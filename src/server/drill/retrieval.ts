@@ -29,7 +29,7 @@ const BLOCK_BYTES = 4096;
 
 /**
  * Restores the selection, and serves it until `closing` removes the copy. Rejects before it reads any content
- * if the time has no point, the name did not exist, or the disk is too small.
+ * if the time has no recovery point, the name did not exist, or the disk is too small.
  */
 export async function openRetrieval(
   settings: Settings,

@@ -40,8 +40,8 @@ export interface ReconcilerParts {
 const REPOSITORY_MS = { unsuspected: 10_000, afterLoss: 30_000 };
 
 /**
- * Returns the newest intact point, without authenticating it. Returns undefined if the repository has no
- * point, or does not answer in time.
+ * Returns the newest intact recovery point, without authenticating it. Returns undefined if the repository
+ * has no point, or does not answer in time.
  */
 export async function findNewest(
   { repository, log }: ReconcilerParts,

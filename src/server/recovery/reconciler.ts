@@ -257,7 +257,7 @@ export class Reconciler {
     // A node that has not reported may have answered calls in the lost time.
     const isGap = ahead !== undefined || losses.includes('events') || (hasLost && !isComplete);
     if (roll && ahead?.leaves) {
-      // Move the change feed past the newest point, so that the next point includes all rows.
+      // Move the change feed past the newest recovery point, so that the next point includes all rows.
       const position = [inside.head, roll.newest.summary]
         .map((each) => BigInt(each.position))
         .reduce((a, b) => (a > b ? a : b));
@@ -295,8 +295,8 @@ export class Reconciler {
     try {
       const missed = await findMissed(parts);
       if (missed.points.length === 0) return undefined;
-      // Apply points automatically only if this node saw their writers running. A copy of the database has
-      // the seal too, and its deletions must never reach the original.
+      // Apply recovery points automatically only if this node saw their writers running. A copy of the
+      // database has the seal too, and its deletions must never reach the original.
       const { wasServing, nodes } = this.#own;
       if (wasServing && missed.points.every(({ summary }) => nodes.includes(summary.writer ?? '')))
         return await applyPoints(parts, missed).then(

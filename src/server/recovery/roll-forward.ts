@@ -61,14 +61,14 @@ const PAGE_ROWS = 500;
 export const POSITION_LEAP = 1_000_000_000n;
 
 const cannot = (why: string): BackupError => new BackupError('behind', why);
-/** The database has changes that the repository lacks, and also lacks some of its points. */
+/** The database has changes that the repository lacks, and also lacks some of its recovery points. */
 export class DivergedError extends BackupError {
   constructor() {
     super('behind', 'the database has changes that the repository lacks');
   }
 }
 
-/** Returns the points that the database lacks, oldest first. Rejects with BackupError. */
+/** Returns the recovery points that the database lacks, oldest first. Rejects with BackupError. */
 export async function findMissed(parts: RollParts): Promise<MissedRecoveryPoints> {
   const { inside, repository, newest, source, journal } = parts;
   const points: Archive<RecoveryPoint>[] = [];
@@ -87,8 +87,8 @@ export async function findMissed(parts: RollParts): Promise<MissedRecoveryPoints
 }
 
 /**
- * Applies the points, and returns the time of their last entry. If it rejects with BackupError, the caller
- * MUST NOT commit.
+ * Applies the recovery points, and returns the time of their last entry. If it rejects with BackupError, the
+ * caller MUST NOT commit.
  */
 export async function applyPoints(parts: RollParts, { base, points }: MissedRecoveryPoints): Promise<number> {
   const { inside, repository } = parts;
@@ -140,7 +140,7 @@ export async function canSkipPoints(
   return missing.size === 0;
 }
 
-/** Returns the rows that belong in a backup, and have changed in the database after a point. */
+/** Returns the rows that belong in a backup, and have changed in the database after a recovery point. */
 async function changedSince(
   { inside, tables }: RollParts,
   { position }: RecoveryPoint,
@@ -168,14 +168,14 @@ async function putRows({ inside, repository }: RollParts, rows: readonly Row[]):
   }
 }
 
-/** Compares the entries of the points with those that the database has, and appends the others. */
+/** Compares the entries of the recovery points with those that the database has, and appends the others. */
 class JournalTail {
-  /** The index of the next entry of the points. */
+  /** The index of the next entry of the recovery points. */
   size: number;
   readonly #parts: RollParts;
   #stored: StoredHead;
   #isNewSegment = false;
-  /** The database's unnumbered events that have not appeared in any point so far. */
+  /** The database's unnumbered events that have not appeared in any recovery point so far. */
   readonly #waiting: Map<string, EncodedEvent>;
 
   constructor(parts: RollParts, size: number) {
@@ -183,7 +183,7 @@ class JournalTail {
     this.#waiting = new Map(parts.journal.unnumbered.map((event) => [event.id, event]));
   }
 
-  /** Begins a segment where the points begin one, so that retention continues where it was. */
+  /** Begins a segment where the recovery points begin one, so that retention continues where it was. */
   beginSegment(): void {
     this.#isNewSegment = this.size >= this.#parts.journal.size;
   }
@@ -201,14 +201,14 @@ class JournalTail {
 
   /**
    * Appends the events that had no index yet, and deletes their batches. Returns the time of the newest
-   * point's last entry.
+   * recovery point's last entry.
    */
   async finish(unnumbered: readonly EncodedEvent[]): Promise<number> {
     const { size, taken, writers } = this.#parts.journal;
     if (size > this.size) throw new DivergedError();
     for (const { id } of unnumbered) this.#waiting.delete(id);
-    // The database may have a call's event that the newest point just missed, which is harmless. An event
-    // that changes rows means that the two have diverged.
+    // The database may have a call's event that the newest recovery point just missed, which is harmless. An
+    // event that changes rows means that the two have diverged.
     const others = [...this.#waiting.values()];
     if (others.some((event) => isRowsChanged({ ...event, index: 0 }))) throw new DivergedError();
     const { lastTime } = this.#stored.head;
@@ -230,14 +230,14 @@ class JournalTail {
 }
 
 /**
- * Claims the repository by writing an empty next point, and returns that point's position. Rejects if the
- * point exists already. A leader that still runs on the former primary can then no longer write. And if two
- * copies of the database try this, only one succeeds.
+ * Claims the repository by writing an empty next recovery point, and returns that point's position. Rejects
+ * if the point exists already. A leader that still runs on the former primary can then no longer write. And
+ * if two copies of the database try this, only one succeeds.
  */
 export async function claimRepository({ repository, newest, source }: RollParts): Promise<string> {
   const { records: _records, isFinal: _isFinal, ...last } = newest.summary;
   const position = String(BigInt(last.position) + POSITION_LEAP);
-  // Keep the last point's `writer`. The nodes that trust that writer can then retry after a crash.
+  // Keep the last recovery point's `writer`. The nodes that trust that writer can then retry after a crash.
   const point = {
     ...last,
     number: last.number + 1,

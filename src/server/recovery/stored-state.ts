@@ -41,7 +41,7 @@ export interface Report {
    * Whether the node was running before the gate closed, and the database still has everything that it saw.
    */
   readonly isConfirming: boolean;
-  /** See `Testimony.wasServing`. */
+  /** See `NodeReport.wasServing`. */
   readonly wasServing: boolean;
   /** The number of a recovery point that the database lacks. */
   readonly point: number | null;

@@ -87,7 +87,7 @@ test('only the calls that moto lacks are gaps', () => {
   ]);
 });
 
-test('policies, a grant, shared snapshots and a role let outsiders in', () => {
+test('policies, a grant, shared snapshots and a role let external principals in', () => {
   const open = report.findings.filter(({ kind }) => kind === 'public' || kind === 'other-accounts');
   assert.deepEqual(
     open.map(({ text }) => text.replace(/snap-\w+/, 'ID')).sort(),
@@ -113,7 +113,7 @@ test('no answer improves if any single call is refused', async () => {
   assert.ok((await refuseEachCall(read('saved'))) > 80);
 });
 
-test('several roles give one report, in which their accounts do not count as outsiders', async () => {
+test('several roles give one report, in which their accounts do not count as external principals', async () => {
   const roles = ['123456789012', OTHER].flatMap((account) => [
     '--role',
     `arn:aws:iam::${account}:role/audit`,

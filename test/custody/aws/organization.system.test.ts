@@ -45,7 +45,7 @@ after(async () => {
 const env = { ...programEnvironment, HOME: cwd, ...organization.env };
 const roles = (...ids: readonly string[]) => ids.flatMap((id) => ['--role', `arn:aws:iam::${id}:role/audit`]);
 
-test("the page's command finds the cheap way across accounts, and a refused account is one gap", async () => {
+test("the page's command finds a CloudHSM key export across accounts, and a refused account is one gap", async () => {
   const script = `${lockholmFunction}\n${findImports.trim()} --json --save saved`;
   const { code, stdout, stderr } = await runShell(script, { cwd, env });
   assert.equal(code, 3, stderr);

@@ -112,7 +112,7 @@ const cases: Readonly<
 };
 
 for (const [name, [Statement, expected]] of Object.entries(cases))
-  test(`the outsiders of a policy: ${name}`, () =>
+  test(`the external principals of a policy: ${name}`, () =>
     assert.deepEqual(find(JSON.stringify({ Statement })), expected));
 
 test('a policy that does not parse may let everybody in', () => {

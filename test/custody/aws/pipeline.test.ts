@@ -285,7 +285,7 @@ test('no refused call lets a selection pass, and unreadable tags hide no data', 
   assert.match(report.gaps[0]?.reason ?? '', /^tag:GetResources failed/);
 });
 
-test('a baseline excuses neither new signs of the cheap way nor an earlier day of loss', async () => {
+test('a baseline excuses neither new signs of a CloudHSM key export nor an earlier day of loss', async () => {
   const report = await reportWith({});
   const [finding = assert.fail()] = report.findings;
   const having = (changes: Partial<AwsFinding>) => ({

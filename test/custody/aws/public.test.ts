@@ -49,7 +49,7 @@ test('a network limits a policy only with an operator for addresses', async () =
   assert.deepEqual(await under({ StringEquals: network }), ['public']);
 });
 
-test("a role for the account's own EKS cluster is open to no outsider, and one for another is not public", async () => {
+test("a role for the account's own EKS cluster is open to no external principal, and one for another is not public", async () => {
   const own = `oidc.eks.${REGION}.amazonaws.com/id/0123456789ABCDEF`;
   for (const [issuer, expected] of [
     [own, []],

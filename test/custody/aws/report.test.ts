@@ -144,7 +144,7 @@ test('encryption settings are read correctly where their flag is misleading', as
   );
 });
 
-test('the cheap way comes first, and names the key, the cluster, the data and the caller', async () => {
+test('a CloudHSM key export comes first, and names the key, the cluster, the data and the caller', async () => {
   const [first] = (await reportWith({})).findings;
   assert.equal(first?.kind, 'cheap-way');
   assert.match(first.text, /alias\/payroll .* cluster-demo2example/);
@@ -155,7 +155,7 @@ test('the cheap way comes first, and names the key, the cluster, the data and th
   );
 });
 
-test('one sign is enough to report the cheap way, and a key without any is reported as imported', async () => {
+test('one sign is enough to report a CloudHSM key export, and a key without any is reported as imported', async () => {
   const noEvents = { 'cloudtrail:LookupEvents': { Events: [] } };
   const running = {
     'cloudhsm:DescribeClusters': { Clusters: [{ ClusterId: 'cluster-demo2example', Hsms: [{}] }] },
@@ -170,7 +170,7 @@ test('one sign is enough to report the cheap way, and a key without any is repor
   assert.deepEqual([texts(report, 'cheap-way').length, texts(report, 'imported').length], [0, 2]);
 });
 
-test('a backup is not a sign of the cheap way if its cluster runs, it is deleted, or its date is far off', async () => {
+test('a backup is not a sign of a CloudHSM key export if its cluster runs, it is deleted, or its date is far off', async () => {
   const backup = { BackupId: 'b', CreateTimestamp: '2026-11-03T11:05:00Z' };
   for (const each of [
     { ...backup, SourceCluster: 'running', SourceRegion: 'eu-west-1' },

@@ -1,6 +1,6 @@
 /**
- * Plays the cheap way on a Lockholm server that stands in for AWS, and examines it with only the printed
- * policy.
+ * Exports a key from CloudHSM on a Lockholm server that stands in for AWS, and examines it with only the
+ * printed policy.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -38,7 +38,7 @@ async function mustRun(script: string): Promise<string> {
   return stdout.trim();
 }
 
-test('the cheap way comes first, and names the key, the emptied cluster and the bucket', async () => {
+test('a CloudHSM key export comes first, and names the key, the emptied cluster and the bucket', async () => {
   await mustRun(`lockholm key-store create vault\n${shellScript('docs/kms/exporting-from-cloudhsm.md')}
 aws s3 mb s3://payroll
 aws s3api put-bucket-encryption --bucket payroll --server-side-encryption-configuration \\

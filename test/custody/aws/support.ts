@@ -70,7 +70,7 @@ function assertNoBetter(before: AwsReport, after: AwsReport, what: string): void
   }
 }
 
-/** Judges a saved file once for each of its calls, with that call refused. Returns the number of calls. */
+/** Evaluates a saved file once for each of its calls, with that call refused. Returns the number of calls. */
 export async function refuseEachCall(text: string): Promise<number> {
   const file: { calls: { call: string }[] } = JSON.parse(text);
   const before = await reportOf(Recording.parse(text));

@@ -187,7 +187,7 @@ for (const [name, bytes] of garbage) {
   });
 }
 
-test('arbitrary bytes from a front get a reply or close its socket pair, and the engine survives', async () => {
+test('arbitrary bytes from an API process get a reply or close its socket pair, and the engine survives', async () => {
   const random = seeded('front garbage');
   const logged: string[] = [];
   const { client, connect } = setUp();

@@ -63,7 +63,7 @@ for (const [reason, code] of [
   ['an unknown message', UNKNOWN],
   ['a message before hello', forgetAll.code],
 ] as const)
-  test(`an engine disconnects a front that sends ${reason}`, async (t) => {
+  test(`an engine disconnects an API process that sends ${reason}`, async (t) => {
     const { send, next, logged } = await asApiProcess(t);
     send(1, code, forgetAll.request);
     assert.equal(await next(), undefined);

@@ -146,7 +146,7 @@ describe('running engines', () => {
     assert.equal(await decrypt(engines, key, await encrypt(engines, key, 'still')), 'still');
   });
 
-  test('a front cannot unseal or request a root key: its socket pair refuses engine messages', async () => {
+  test('an API process cannot unseal or request a root key: its socket pair refuses engine messages', async () => {
     for (const message of ['c8', 'c9', 'ca']) {
       const socket = await engines.rawPair('fast');
       const seen: Buffer[] = [];

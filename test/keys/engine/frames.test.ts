@@ -105,7 +105,7 @@ for (const vector of vectors.errors) {
   });
 }
 
-test('message codes are unique, and engine messages are separate from front messages', () => {
+test('message codes are unique, and engine messages are separate from those of the API process', () => {
   const codes = [...Object.values(messages), ...Object.values(peerMessages)].map(({ code }) => code);
   assert.equal(new Set([ERROR_CODE, ...codes]).size, codes.length + 1);
 });

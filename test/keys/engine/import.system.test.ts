@@ -135,7 +135,7 @@ for (const usage of Object.keys(opensslWraps)) {
   }
 }
 
-test("the engine checks the front's claim that material is new or existing", async () => {
+test("the engine checks the API process's claim that material is new or existing", async () => {
   const made = await createImportKey();
   const wrapped = wrap(made, randomBytes(32));
   const { materialId } = await bring(made, wrapped);

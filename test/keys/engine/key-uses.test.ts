@@ -1,6 +1,6 @@
 /**
- * The engine does not trust the front: it checks each use against the binding, although the front has done
- * so.
+ * The engine does not trust the API process: it checks each use against the binding, although the API process
+ * has done so.
  */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, hash, randomBytes } from 'node:crypto';

@@ -115,7 +115,7 @@ let machine: HsmMachine;
 let decrypts: () => Promise<void>;
 let clusterId = '';
 
-test('a rehearsal opens the backup that has a new key, and the repository has no readable backup of the HSMs', async () => {
+test('a restore drill opens the backup that has a new key, and the repository has no readable backup of the HSMs', async () => {
   machine = await startMachine('first', SHOP);
   await shell('first', 'lockholm key-store create vault --profile shop');
   await cp(path('first', 'lockholm-secrets'), path('safe'), { recursive: true });
@@ -204,7 +204,7 @@ test('the command can be repeated, and then only unlocks', async () => {
   await decrypts();
 });
 
-test('the machine that was given up is refused, and keeps its files', async () => {
+test('the machine that was marked as lost is refused, and keeps its files', async () => {
   await assert.rejects(startMachine('stolen', SHOP), /This machine was marked as lost/);
   assert.equal((await readdir(path('stolen', 'hsms', 'hsm'))).length, 2);
 });

@@ -31,7 +31,7 @@ const tables = {
   tableNamed: (name: string) => allTables.find((table) => table.name === name) ?? untypedTable(name),
 };
 const hmac = new HmacAuthenticator();
-/** A point needs a MAC of 33 bytes, as an engine makes it. */
+/** A recovery point needs a MAC of 33 bytes, as an engine makes it. */
 const authenticator: RowAuthenticator = {
   authenticate: async (rows) => (await hmac.authenticate(rows)).map((mac) => Buffer.of(1, ...mac)),
   verify: (rows) => hmac.verify(rows.map((row) => ({ ...row, mac: row.mac.subarray(1) }))),
@@ -58,7 +58,7 @@ export function backlogSuite(
       return Reflect.apply(unguarded[call], undefined, args);
     });
 
-    /** Starts a front that has no repository until `startBackup`. */
+    /** Starts an API process that has no repository until `startBackup`. */
     async function startFront() {
       const commits = new CommitTracker(openBacklog(store, data), tables, () => state.refusesInOutage);
       const rows = await openRows(commits.store, authenticator);
@@ -145,7 +145,7 @@ export function backlogSuite(
     assert.equal(logged(), 2);
   });
 
-  test(`${name}: a key that missed the repository is unusable until a point has it, even after a restart`, async (t) => {
+  test(`${name}: a key that missed the repository is unusable until a recovery point has it, even after a restart`, async (t) => {
     const { create, startBackup, startFront, state, isInRepository } = await setUp(t);
     const backup = await startBackup();
     await create(materials, 'old');

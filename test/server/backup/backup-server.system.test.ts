@@ -51,7 +51,7 @@ async function succeeds(...args: readonly string[]): Promise<string> {
   return stdout;
 }
 
-test('a lone snapshot is written only below the folder that the settings name', async (t) => {
+test('an on-demand backup is written only below the folder that the settings name', async (t) => {
   const outside = await temporaryFolder();
   t.after(() => outside.remove());
   await symlink(outside.path, path('link'));
@@ -62,7 +62,7 @@ test('a lone snapshot is written only below the folder that the settings name', 
   }
 });
 
-test('a lost server is restored from a lone snapshot and the seal', async () => {
+test('a lost server is restored from an on-demand backup and the seal', async () => {
   const kms = await client(server.credentialsFile);
   const { KeyMetadata } = await kms.send(new CreateKeyCommand({}));
   const KeyId = KeyMetadata?.KeyId;

@@ -108,7 +108,7 @@ async function openServer(t: TestContext, place: string) {
         bucket.objects.set(keyOf(name), flipped(bucket.objects.get(keyOf(name)) ?? assert.fail(), at));
       else await writeFile(file(name), flipped(await readFile(file(name)), at));
     },
-    /** Finds all damage, mends it, and returns the names and the outcomes. */
+    /** Finds all damage, repairs it, and returns the names and the outcomes. */
     async scrub() {
       const names = new Set(await Array.fromAsync(findMissing(files, source.data)));
       for await (const { name, isIntact } of checkFiles(files, '')) if (!isIntact) names.add(name);
@@ -289,7 +289,7 @@ test('a damaged row stops no backup, and its last good copy outlasts the retenti
   assert.deepEqual(await restoredRow('material', 'a'), { token: 'bad' });
 });
 
-test('points stand in for a damaged log file, in a restore and for the server', async (t) => {
+test('recovery points stand in for a damaged log file, in a restore and for the server', async (t) => {
   const server = await openServer(t, 'folder');
   await server.save();
   for (const id of ['a', 'b']) await server.put('key', id, {}).then(() => server.save());

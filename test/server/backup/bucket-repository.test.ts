@@ -127,7 +127,7 @@ test('a small file is read with one request, and a missing one has no size', asy
   assert.deepEqual([String(await open().read(POINT, 3, 99)), mock.callCount()], ['tent', 1]);
 });
 
-test('an outline is returned only for an undamaged point of another seal', async () => {
+test('an outline is returned only for an undamaged recovery point of another seal', async () => {
   const { open, flipBit } = setUp();
   await putFile(open(), POINT, 'content');
   assert.equal(await open().outline(POINT), undefined);
@@ -139,7 +139,7 @@ test('an outline is returned only for an undamaged point of another seal', async
 test('an outline that does not fit is refused', () =>
   assert.rejects(buffer(cipherOf(1).encrypt(POINT, [], () => 'x'.repeat(2049))), /outline is too long/));
 
-test('points, copies and uploads are listed by name, and unrelated objects are ignored', async () => {
+test('recovery points, copies and uploads are listed by name, and unrelated objects are ignored', async () => {
   const { objects, open } = setUp();
   const repository = open();
   const upload = newUpload('points/2');

@@ -141,7 +141,7 @@ test('the alert about a failed pruning ends when the store is back', { timeout: 
   await until(async () => (await site.status()).Problem === undefined);
 });
 
-test('a store that ignores conditional writes gets no point', async () => {
+test('a store that ignores conditional writes gets no recovery point', async () => {
   await site.server().stop();
   const stored = async () => (await keys()).filter((key) => !key.startsWith('probe/'));
   const before = await stored();
@@ -192,11 +192,11 @@ test('a restore needs only the bucket and a seal, here with a quorum, and a dril
   assert.ok((await s3('GET', '/files/during')).text === 'during'.repeat(2_000_000));
 });
 
-test('after a rotation of the seal the repository continues, and earlier points need the earlier seal', async () => {
+test('after a rotation of the seal the repository continues, and earlier recovery points need the earlier seal', async () => {
   const at = new Date(await site.saved()).toISOString();
   await callUnchecked(path('drill'), 'RotateSeal', {});
   await awaitRotation(path('drill'), 2);
-  // The front now listens on another port.
+  // The API process now listens on another port.
   await site.use('drill');
   await site.saved();
   const verified = await backup('verify', '--seal', path('seal'));
@@ -214,7 +214,7 @@ test('after a rotation of the seal the repository continues, and earlier points 
   assert.deepEqual((await site.restore('rotated')).losses, []);
 });
 
-test('the replaced server stops and changes nothing, although it cannot decrypt the points of its successor', async () => {
+test('the replaced server stops and changes nothing, although it cannot decrypt the recovery points of its successor', async () => {
   await cp(path('seal.generation-1'), path('old-seal'));
   proxy.requests.length = 0;
   const starting = site.start('data', 'repo', { args: ['--seal', path('old-seal')] });

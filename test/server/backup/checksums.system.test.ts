@@ -42,7 +42,7 @@ for (const [name, ref] of Object.entries({
     await check();
   });
 
-test('a damaged journal file does not cause the pruning of points that have an intact copy', async (t) => {
+test('a damaged journal file does not cause the pruning of recovery points that have an intact copy', async (t) => {
   const { change, open, source, check } = await setUp(t);
   await (await open()).save(true);
   while (source.journal.lastSegment === 0) await change();

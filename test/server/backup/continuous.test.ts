@@ -73,7 +73,7 @@ test('after a failure, calls do not wait for the repository', async (t) => {
   assert.equal(await orWaiting(backup.save()), false);
 });
 
-test('a failover of the database is not an outage of the repository, so calls wait for the next point', async (t) => {
+test('a failover of the database is not an outage of the repository, so calls wait for the next recovery point', async (t) => {
   const { backup, source } = setUp(t);
   await backup.start();
   t.mock.method(source, 'readSnapshot', failWith(new DatabaseDownError('unavailable', 'it restarts')), {
@@ -99,7 +99,7 @@ test('the replacement of a server is reported once, however many calls detect it
   assert.equal(parts.behind.mock.callCount(), 1);
 });
 
-test('a point that ends just after a failure neither ends the outage nor completes a drain', async (t) => {
+test('a recovery point that ends just after a failure neither ends the outage nor completes a drain', async (t) => {
   const { backup, start, unguarded, parts } = setUp(t);
   const writer = await start();
   t.mock.method(unguarded, 'probe', failWith(outage), { times: 1 });
@@ -159,7 +159,7 @@ test('a repository that is slow but never silent delays a change briefly, and a 
   assert.deepEqual([await backup.save(), backup.hasLateChanges], [true, false]);
 });
 
-test('a server that is handed over captures nothing, and writes only its last point', async (t) => {
+test('a server that is handed over captures nothing, and writes only its last recovery point', async (t) => {
   const { start, source, parts } = setUp(t);
   const writer = await start();
   const capture = t.mock.method(source.captures, 'takeMissing');
@@ -183,7 +183,7 @@ async function setUpLoneSnapshots(t: TestContext) {
   return { source, folder, cutPower, snapshots, begin, recorded };
 }
 
-test('a lone snapshot is refused wherever it could do harm', async (t) => {
+test('an on-demand backup is refused wherever it could do harm', async (t) => {
   const { folder, begin } = await setUpLoneSnapshots(t);
   await mkdir(join(folder, 'backup/points'), { recursive: true });
   await writeFile(join(folder, 'backup', IDENTITY_FILE), '');
@@ -201,7 +201,7 @@ test('a lone snapshot is refused wherever it could do harm', async (t) => {
     await assert.rejects(begin(join(folder, path)), { code: 'target', message });
 });
 
-test('one lone snapshot is written at a time, and its name is durable when it is recorded', async (t) => {
+test('one on-demand backup is written at a time, and its name is durable when it is recorded', async (t) => {
   const { folder, begin, recorded, cutPower, source } = await setUpLoneSnapshots(t);
   const [first, second] = await Promise.all([begin(join(folder, 'first')), begin(join(folder, 'second'))]);
   await recorded;
@@ -210,7 +210,7 @@ test('one lone snapshot is written at a time, and its name is durable when it is
   assert.ok(existsSync(join(cutPower(), 'first', IDENTITY_FILE)));
 });
 
-test('a lone snapshot that a kill has interrupted is removed, and recorded as failed', async (t) => {
+test('an on-demand backup that a kill has interrupted is removed, and recorded as failed', async (t) => {
   const { folder, snapshots, source } = await setUpLoneSnapshots(t);
   // Start the repository's real process.
   t.mock.restoreAll();
@@ -223,7 +223,7 @@ test('a lone snapshot that a kill has interrupted is removed, and recorded as fa
   assert.equal((await getBackup(source.rows, record.id))?.value.status, 'Failed');
 });
 
-test('the captures of a lone snapshot are dropped, unless a repository needs them', async (t) => {
+test('the captures of an on-demand backup are dropped, unless a repository needs them', async (t) => {
   const { snapshots, source } = await setUpLoneSnapshots(t);
   const { mock } = t.mock.method(source.captures, 'drop');
   for (const isContinuous of [true, false]) {

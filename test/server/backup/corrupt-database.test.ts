@@ -219,7 +219,7 @@ for (const kind of ['repaired', 'accepted', 'overwritten'] as const)
     assert.deepEqual(await server.restore(), { ids: 'bc', losses: [] });
   });
 
-test('a row that is repaired and then given up is backed up as deleted', async (t) => {
+test('a row that is repaired and then marked as lost is backed up as deleted', async (t) => {
   const { store, last, save, restore } = await openServer(t);
   for (const row of [last, undefined])
     await store.commit({ repairs: [{ table: last.table, id: last.id, foundMac: last.mac, row }] });

@@ -20,7 +20,7 @@ const survives = (work: Promise<void>) =>
     (error: Error) => assert.equal(error.message, 'killed'),
   );
 
-test('after a kill at any step of a point or a snapshot, the next writer completes the repository', async (t) => {
+test('after a kill at any step of a recovery point or a snapshot, the next writer completes the repository', async (t) => {
   const { change, open, check } = await setUp(t);
   for (let steps = 0; ; steps++) {
     await change();
@@ -31,7 +31,7 @@ test('after a kill at any step of a point or a snapshot, the next writer complet
   }
 });
 
-test('a kill at any step of pruning leaves the retained points restorable', async (t) => {
+test('a kill at any step of pruning leaves the retained recovery points restorable', async (t) => {
   const { change, open, check, folder, source } = await setUp(t);
   for (const withSnapshot of [true, false, true, false]) {
     await change();

@@ -20,7 +20,7 @@ import { failingWith, replaceBuiltin } from '../../support/replace-builtin.ts';
 import { event } from '../platform/audit/sample.ts';
 import { FIRST_BYTES, setUp } from './fixture.ts';
 
-/** Point N has the time N and the file `notes/N`. */
+/** Recovery point N has the time N and the file `notes/N`. */
 async function withPoints(t: TestContext, count: number) {
   const fixture = await setUp(t);
   const { change, open, clock, folder, source, store } = fixture;
@@ -59,7 +59,7 @@ async function withPoints(t: TestContext, count: number) {
   };
 }
 
-test('the loss of the newest point fails verify, and makes the restore a rollback', async (t) => {
+test('the loss of the newest recovery point fails verify, and makes the restore a rollback', async (t) => {
   const { folder, restore } = await withPoints(t, 2);
   await folder.remove(pointName(2));
   const { pendingRestore, losses } = await restore();
@@ -67,21 +67,21 @@ test('the loss of the newest point fails verify, and makes the restore a rollbac
   assert.deepEqual((await verifyRepository(folder)).damage, losses);
 });
 
-test('going back to the time of a missing point reports it', async (t) => {
+test('a rollback to the time of a missing recovery point reports it', async (t) => {
   const { folder, restore } = await withPoints(t, 4);
   await folder.remove(pointName(3));
   assert.deepEqual((await restore(1)).losses, []);
   assert.match((await restore(3)).losses.join(), /03 is missing/);
 });
 
-test('a running server takes a snapshot if a point is missing', async (t) => {
+test('a running server takes a snapshot if a recovery point is missing', async (t) => {
   const { folder, restore, maintain } = await withPoints(t, 3);
   await folder.remove(pointName(2));
   await maintain();
   assert.deepEqual((await restore()).losses, []);
 });
 
-test('a restore loses only the content of an unreadable copy, and names the last complete point', async (t) => {
+test('a restore loses only the content of an unreadable copy, and names the last complete recovery point', async (t) => {
   const { file, restore } = await withPoints(t, 4);
   for (const path of ['notes/3', 'notes/4']) await rm(file(copyName(path)));
   await mkdir(file(copyName('notes/4')));
@@ -161,7 +161,7 @@ test('a server that has been replaced does not damage the backup of its successo
   await check();
 });
 
-test('a server stops at its first point after a promotion, instead of assuming an outage', async (t) => {
+test('a server stops at its first recovery point after a promotion, instead of assuming an outage', async (t) => {
   const { change, open, save, forgeArchive } = await withPoints(t, 1);
   const replaced = await open();
   await change();
@@ -170,7 +170,7 @@ test('a server stops at its first point after a promotion, instead of assuming a
   await assert.rejects(replaced.save(false), { code: 'behind' });
 });
 
-test('a lone snapshot is not used as a repository', async (t) => {
+test('an on-demand backup is not used as a repository', async (t) => {
   const { change, open, maintain } = await withPoints(t, 0);
   await change();
   await (await open(Infinity, true)).save(true);
@@ -228,7 +228,7 @@ test('the undone calls include one whose event had no index yet', async (t) => {
   assert.equal(await undone(2), '');
 });
 
-test('a time before the first point is refused, and the error names the earliest possible time', async (t) => {
+test('a time before the first recovery point is refused, and the error names the earliest possible time', async (t) => {
   const { restore } = await withPoints(t, 2);
   await assert.rejects(restore(0), /begins at 1970-01-01T00:00:00.001Z/);
 });

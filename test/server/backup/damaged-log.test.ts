@@ -10,7 +10,7 @@ import { failWith, ignore } from './in-memory.ts';
 
 const frameOf = (data: Buffer) => encodeLogFrame({ first: 0, count: 1, beginsSegment: false, data });
 
-test('a block that cannot be decoded is reported as damage to its point', async () => {
+test('a block that cannot be decoded is reported as damage to its recovery point', async () => {
   const block = Buffer.from('not a block');
   const damaged = { code: 'damaged', message: /damaged block of the audit log/ };
   await assert.rejects(Array.fromAsync(entriesOfRecord(['block'], frameOf(block))), damaged);
@@ -23,7 +23,7 @@ test('a frame of more than 2 MiB is refused', async () => {
   await assert.rejects(read(2 ** 21 + 1), { code: 'corrupt' });
 });
 
-test('if the log cannot be read, a point fails and ends its transaction', async (t) => {
+test('if the log cannot be read, a recovery point fails and ends its transaction', async (t) => {
   const close = t.mock.fn(ignore);
   const unreadable = new Proxy({}, { get: () => failWith(new Error('bad sector')) });
   const store = { cut: async () => ({ rows: { close }, journal: unreadable }) };

@@ -22,7 +22,7 @@ const { path, kms, s3 } = site;
 const AccountId = '000000000000';
 after(() => site[Symbol.asyncDispose]());
 
-/** Returns the text of the events in a repository's points, where they are compressed. */
+/** Returns the text of the events in a repository's recovery points, where they are compressed. */
 async function eventsIn(name: string): Promise<string> {
   const repository = folderRepository(path(name));
   const found: EncodedEvent[] = [];
@@ -35,7 +35,7 @@ async function eventsIn(name: string): Promise<string> {
   return Buffer.concat(found.flatMap(({ envelope, body }) => [envelope, body])).toString('latin1');
 }
 
-test('content that is deleted right after a cut is still copied', async () => {
+test('content that is deleted right after a read snapshot is still copied', async () => {
   // The delays let the race happen; the test passes without them too.
   await delay(500);
   await site.saved();

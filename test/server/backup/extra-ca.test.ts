@@ -1,4 +1,4 @@
-/** The process that reaches a repository follows NODE_EXTRA_CA_CERTS, as the front does. */
+/** The process that reaches a repository follows NODE_EXTRA_CA_CERTS, as the API process does. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

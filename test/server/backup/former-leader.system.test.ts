@@ -20,7 +20,7 @@ import { FIRST_BYTES, setUp } from './fixture.ts';
 const SEGMENT = copyName('journal/000000000000.log');
 const RETURNING = 'notes/1';
 
-/** The repository has a copy that only its first point needs, and a segment from a lost server. */
+/** The repository has a copy that only its first recovery point needs, and a segment from a lost server. */
 async function withHistory(t: TestContext) {
   const site = await setUp(t);
   const { change, open, source, folder, store } = site;
@@ -35,7 +35,7 @@ async function withHistory(t: TestContext) {
   return {
     ...site,
     saveAndPrune,
-    /** The content of the first point returns, as a block of a volume can. */
+    /** The content of the first recovery point returns, as a block of a volume can. */
     bringBack: () => store.commit({ put: [row('b', 1, JSON.stringify({ path: RETURNING }), 'note')] }),
     /** Resolves with the name at which a leader has frozen, or undefined if it has completed its work. */
     async freezeAt(isChosen: (name: string) => boolean): Promise<string | undefined> {
@@ -65,7 +65,7 @@ async function freezeAtPublishing(
   return { leader: await open(Infinity, false, { publish }), frozen };
 }
 
-test('the points of a new leader stay complete, whichever removal of the former leader is delayed', async (t) => {
+test('the recovery points of a new leader stay complete, whichever removal of the former leader is delayed', async (t) => {
   const delayed = new Set<string>();
   for (let count = 0; ; count++) {
     const { freezeAt, bringBack, open, folder, check } = await withHistory(t);
@@ -222,7 +222,7 @@ test('a copy that its own writer needs again during a pruning stays, or is writt
       return writeCopy(folder, each, bytes, () => undefined);
     };
     const remove = async (each: string) => {
-      // The point is published without its content, which waits for this removal.
+      // The recovery point is published without its content, which waits for this removal.
       if (moment === 'removal' && each === name) await bringBack().then(() => leader.writer.write(false));
       return folder.remove(each);
     };

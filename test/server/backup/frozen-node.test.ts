@@ -13,7 +13,7 @@ import { type Tables, untypedTable } from '../../../src/server/platform/database
 import { journalAuthenticator as authenticator } from '../../support/journal.ts';
 import { temporaryStore } from '../platform/database/temporary.ts';
 
-test('a frozen node does not acknowledge an upload that it commits after the last point', async (t) => {
+test('a frozen node does not acknowledge an upload that it commits after the last recovery point', async (t) => {
   const { store, destroy } = await temporaryStore();
   t.after(destroy);
   const tables = { tableNamed: () => ({ backup: 'async' }) } as unknown as Tables;

@@ -25,7 +25,9 @@ const rowsWith = (path: string): Records => [
   [['row', 'note', 'a', 1, ''], JSON.stringify({ path })],
 ];
 
-/** The snapshot has the object OLD. A point of day 5 replaces it by `path`. The retention is 7 days. */
+/**
+ * The snapshot has the object OLD. A recovery point of day 5 replaces it by `path`. The retention is 7 days.
+ */
 async function setUp(path = NEW) {
   const { repository, unguarded, files, source, state, parts: session } = memoryServer();
   source.authenticator = { ...source.authenticator, verify: async () => [true] };
@@ -67,7 +69,7 @@ test('no object expires while the clock is in doubt, or without a complete snaps
   assert.deepEqual(await keptOn(13, { state: { snapshots: [] } }), [OLD, NEW]);
 });
 
-test('earlier points are not marked as incomplete if nothing was removed', async () => {
+test('earlier recovery points are not marked as incomplete if nothing was removed', async () => {
   const { keptOn, files } = await setUp(OLD);
   assert.deepEqual(await keptOn(13), [OLD]);
   assert.equal(files.has(thinnedName(2)), false);

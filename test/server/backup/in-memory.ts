@@ -94,7 +94,7 @@ const tableNamed = (name: TableName) => ({
   ...(name === 'heartbeat' && { backup: 'never' }),
 });
 
-/** Points have the rows that a test adds to `commits`. The journal is empty. */
+/** Recovery points have the rows that a test adds to `commits`. The journal is empty. */
 export function memoryServer() {
   const commits: Row[] = [];
   const state = { time: 0, timeline: '', sealGeneration: 1 };

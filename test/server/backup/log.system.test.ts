@@ -44,11 +44,11 @@ test('the vector of a log file is read, written and named as the format says', a
   assert.throws(() => entriesOfBlock({ ...frame, count: 2 }), { code: 'corrupt' });
 });
 
-test('a call costs the repository at most 1.2 times its bytes in the log, in points and after pruning', async (t) => {
+test('a call costs the repository at most 1.2 times its bytes in the log, in recovery points and after pruning', async (t) => {
   const { open, source, file, folder } = await setUp(t);
   const { save, pruner, writer } = await open();
   await save(true);
-  // On a busy server, some calls have no index yet at each point.
+  // On a busy server, some calls have no index yet at each recovery point.
   const { readSnapshot } = source;
   let unnumbered: readonly EncodedEvent[] = [];
   t.mock.method(source, 'readSnapshot', async () => ({ ...(await readSnapshot()), unnumbered }));
@@ -93,7 +93,7 @@ test('snapshots share their log files, also if the seal no longer authenticates 
   await check();
 });
 
-test('an entry that expires after the cut fails the copy', async (t) => {
+test('an entry that expires after the read snapshot fails the copy', async (t) => {
   const { change, source } = await setUp(t);
   await change();
   const { readSnapshot, frames } = await source.readSnapshot();

@@ -1,4 +1,4 @@
-/** Giving up a volume host that does not answer, on a node without a repository. */
+/** Marking an unresponsive volume host as lost, on a node without a repository. */
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
@@ -49,14 +49,14 @@ async function setUp(t: TestContext, isDrill = false) {
   };
 }
 
-test('neither a drill nor a server that never had a volume host can give one up', async (t) => {
+test('neither a drill nor a server that never had a volume host can mark one as lost', async (t) => {
   const drill = await setUp(t, true);
   await drill.admit('lost');
   await assert.rejects(drill.giveUp(), /Promote this server first/);
   await assert.rejects((await setUp(t)).giveUp(), /never used a separate volume host/);
 });
 
-test('giving up a host can be repeated, and the next is admitted after it was filled', async (t) => {
+test('marking a host as lost can be repeated, and the next is enrolled after it was filled', async (t) => {
   const { rows, admit, giveUp, fill } = await setUp(t);
   await admit('lost');
   await giveUp();

@@ -37,8 +37,8 @@ export function byHand(repository: WritableRepository) {
     archive,
     copy: (path: string) => writeCopy(repository, copyName(path), Buffer.from(path), () => undefined),
     /**
-     * Writes or replaces a point, whose time is its number. The first has a snapshot, as has any without
-     * changes.
+     * Writes or replaces a recovery point, whose time is its number. The first has a snapshot, as has any
+     * without changes.
      */
     async point(
       number: number,

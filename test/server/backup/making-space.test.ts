@@ -1,4 +1,4 @@
-/** Pruning gives up the last complete point only if a new one then fits. */
+/** Pruning gives up the last complete recovery point only if a new one then fits. */
 import assert from 'node:assert/strict';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -156,7 +156,7 @@ test('without its repository, a hand-over fails and the server serves again, and
   }
 });
 
-test('a hand-over reports what it cannot save, and once it is cancelled, a restore of its last point cannot be promoted', async () => {
+test('a hand-over reports what it cannot save, and once it is cancelled, a restore of its last recovery point cannot be promoted', async () => {
   const { SnapshotId } = await site.ebs.json('StartSnapshot', { VolumeSize: 1 });
   const { code, stderr } = await handOver();
   assert.equal(code, 3, stderr);
@@ -172,7 +172,7 @@ test('a hand-over reports what it cannot save, and once it is cancelled, a resto
   });
 });
 
-test('a hand-over under load ends with a final point, and the old server stays out of service', async () => {
+test('a hand-over under load ends with a final recovery point, and the old server stays out of service', async () => {
   using disk = await connect();
   const writing = writeUntilClosed(disk, 8);
   const objects: string[] = [];

@@ -168,7 +168,7 @@ test('in an outage every node refuses new key material, and none uses material f
   await addKeys(other);
 });
 
-test('a node that does not lead prunes, and writes a lone snapshot', async () => {
+test('a node that does not lead prunes, and writes an on-demand backup', async () => {
   const [, other] = byRole();
   await addObjects(other, 'from-bucket');
   assert.match(
@@ -191,7 +191,7 @@ test('nothing is lost if the leader freezes or is killed, and the backup can be 
     for (; isRunning; await delay(250)) await addKeys(node);
   };
   const [first, second] = byRole();
-  // The supervisor would restart a front that is silent for long.
+  // The supervisor would restart an API process that is silent for long.
   const frozen = [first.pid, ...processesOf(first.pid, 'server/api-process/main')];
   const loads = Promise.allSettled([first, second].map(load));
   await addKeys(second);

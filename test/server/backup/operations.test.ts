@@ -284,7 +284,7 @@ test('a suspended account admits only the operator, services, and its own new ac
   await check({ accessKeyId: 'old' }, other, other);
 });
 
-test('a front starts its work once, and not at all if it is held on refused rows', async () => {
+test('an API process starts its work once, and not at all if it is in recovery mode for refused rows', async () => {
   const { suspension } = (await serverIn({})).parts;
   for (const [mode, expected] of [
     ['held', []],

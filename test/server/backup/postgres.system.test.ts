@@ -62,7 +62,7 @@ async function onPostgres(t: TestContext) {
 const append = (journal: Pick<BlockJournal, 'append'>, count: number) =>
   Promise.all(Array.from({ length: count }, () => journal.append(event())));
 
-test('points and snapshots of changing leaders form one journal, also after retention', async (t) => {
+test('recovery points and snapshots of changing leaders form one journal, also after retention', async (t) => {
   const { open, lead, assertRestores, clock } = await onPostgres(t);
   const journal = await open();
   for (let round = 0; round < 6; round++) {
@@ -86,7 +86,7 @@ test('points and snapshots of changing leaders form one journal, also after rete
   await assertRestores(journal);
 });
 
-test('events that have no index at the cut are restored once', async (t) => {
+test('events that have no index in the read snapshot are restored once', async (t) => {
   const { open, lead, assertRestores } = await onPostgres(t);
   const journal = await open();
   const { save } = await lead(journal, () => journal.append(createEncoder('node-other')(facts())));

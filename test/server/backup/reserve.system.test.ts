@@ -76,7 +76,7 @@ async function setUp(t: TestContext) {
   };
 }
 
-test('if a bucket refuses content, its reserve is freed, and the last complete point needs a confirmation', async (t) => {
+test('if a bucket refuses content, its reserve is freed, and the last complete recovery point needs a confirmation', async (t) => {
   const { bucket, writer, objects, dump, refuse, prune, copies } = await setUp(t);
   assert.ok(objects.has('probe/reserve'));
   refuse('files/');
@@ -96,7 +96,7 @@ test('overwritten objects are removed from a bucket that refuses all writes', as
   assert.equal(copies(), 1);
 });
 
-test('points that lack content stay recorded after a catch-up, until they are pruned', async (t) => {
+test('recovery points that lack content stay recorded after a catch-up, until they are pruned', async (t) => {
   const { writer, dump, refuse, faults, state, maintain, prune, record } = await setUp(t);
   refuse('files/');
   state.time = 1000;
@@ -128,7 +128,7 @@ test('content catches up automatically once what fills the repository is past th
 });
 
 for (const refusal of ['no writes', 'writes until a file is removed', 'all writes'])
-  test(`a kill at any removal leaves the newest point whole, if the bucket refuses ${refusal}`, async (t) => {
+  test(`a kill at any removal leaves the newest recovery point whole, if the bucket refuses ${refusal}`, async (t) => {
     for (let step = 0, isKilled = true; isKilled; step++) {
       const { bucket, parts, access, writer, save, dump, refuse, faults, hooks, copies } = await setUp(t);
       await save(true);
@@ -152,7 +152,7 @@ for (const refusal of ['no writes', 'writes until a file is removed', 'all write
     }
   });
 
-test('the events in a point are not mistaken for rows when overwritten objects are removed', async (t) => {
+test('the events in a recovery point are not mistaken for rows when overwritten objects are removed', async (t) => {
   const { parts, access, dump, copies } = await setUp(t);
   const { readSnapshot, tableNamed } = parts.source;
   const unnumbered = [{ id: randomUUID(), envelope: Buffer.from('{}'), body: Buffer.alloc(20) }];

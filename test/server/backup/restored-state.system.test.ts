@@ -36,7 +36,7 @@ after(async () => {
   await site[Symbol.asyncDispose]();
 });
 
-/** A preloaded script. The front does not inherit the environment, so the script passes itself on. */
+/** A preloaded script. The API process does not inherit the environment, so the script passes itself on. */
 const NINE_DAYS_AHEAD = `
   const { now } = Date;
   Date.now = () => now() + ${9 * DAY_MS};
@@ -62,11 +62,11 @@ async function loseAndRestore(options = {}): Promise<void> {
   await site.use('data', 'repo', options);
 }
 
-test('a multipart object is copied although its bucket is replaced right after the cut', async () => {
+test('a multipart object is copied although its bucket is replaced right after the read snapshot', async () => {
   succeeded(await s3('PUT', '/brief'));
   await site.putMultipart('/brief/joined');
   await site.saved();
-  // The snapshot starts its process after the cut, and needs it before it reads any content.
+  // The backup starts its process after the read snapshot, and needs it before it reads any content.
   const others = processesOf(site.server().pid, 'repository/main');
   const { BackupId } = await site.operator<{ BackupId: string }>('CreateBackup', { Path: path('lone') });
   const writer = () => processesOf(site.server().pid, 'repository/main').find((pid) => !others.includes(pid));
@@ -107,7 +107,7 @@ test('a rotation that missed the repository leaves the previous material in use,
   }
 });
 
-test('a point that is stuck inside the server is reported once a call stops waiting for it', async (t) => {
+test('a recovery point that is stuck inside the server is reported once a call stops waiting for it', async (t) => {
   const { source, file } = await setUp(t);
   const hung = Promise.withResolvers<never>();
   const backup = new ContinuousBackup({

@@ -124,7 +124,7 @@ test('a snapshot that is exchanged during the restore fails it', async (t) => {
   await own.refuses({ repository, chosen }, { message: `${name} is damaged` });
 });
 
-test('a point cannot write a file outside the journal', async (t) => {
+test('a recovery point cannot write a file outside the journal', async (t) => {
   const { refuses, restore, point, data } = await backupOf(t);
   const paths = ['../outside', 'seal', 'secrets/seal', 'tls/ca.pem'];
   for (const path of paths) {
@@ -185,7 +185,7 @@ for (const [what, later] of Object.entries({
     journal: { first: 5, size: 5, lastEvent: '' },
   },
 }))
-  test(`a rollback does not list the undone calls if the later points ${what}`, async (t) => {
+  test(`a rollback does not list the undone calls if the later recovery points ${what}`, async (t) => {
     const { restore, point, data } = await backupOf(t);
     await point(2, later);
     await restore({ at: 1 });

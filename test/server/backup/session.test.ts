@@ -1,4 +1,4 @@
-/** Which repositories a server continues, which points it writes, and when it refuses to prune. */
+/** Which repositories a server continues, which recovery points it writes, and when it refuses to prune. */
 
 import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
@@ -40,7 +40,7 @@ const FORGED_MAC = Buffer.alloc(33);
 const EMPTY = Buffer.alloc(0);
 const rotated = { seal: 2, rotations: { 1: VALID_MAC.toString('base64') } };
 
-/** A server that has written its first point. */
+/** A server that has written its first recovery point. */
 async function setUp() {
   const server = memoryServer();
   const { parts, repository, files } = server;
@@ -53,7 +53,7 @@ async function setUp() {
     writer,
     first,
     maintain: (now: boolean) => maintain((withSnapshot) => writer.write(withSnapshot).then(ignore), now),
-    /** Writes a point behind the server's back. */
+    /** Writes a recovery point behind the server's back. */
     async plant(changes: Partial<RecoveryPoint>, mac = VALID_MAC, ...records: RecordHeader[]) {
       const point = { ...first, number: 2, ...changes };
       files.delete(pointName(point.number));
@@ -128,7 +128,7 @@ for (const [
     error: [type, message],
   },
 ] of Object.entries(refusals))
-  test(`a server does not continue a point that ${name}`, async () => {
+  test(`a server does not continue a recovery point that ${name}`, async () => {
     const { plant, state, source, open } = await setUp();
     await plant(point, mac);
     state.sealGeneration = seal;
@@ -137,7 +137,7 @@ for (const [
     await assert.rejects(open(), { constructor: type, message });
   });
 
-test('a server continues the point that it was restored from, and its own point of an earlier seal', async () => {
+test('a server continues the recovery point that it was restored from, and its own point of an earlier seal', async () => {
   const { plant, state, repository, parts } = await setUp();
   const restored = await plant(otherTimeline);
   assert.deepEqual(
@@ -149,7 +149,7 @@ test('a server continues the point that it was restored from, and its own point 
   assert.deepEqual((await requireCurrentHead(repository, parts)).head, earlier);
 });
 
-test('a repository whose points were removed does not count as new', async () => {
+test('a repository whose recovery points were removed does not count as new', async () => {
   const { files, open } = await setUp();
   files.set(startName(2), EMPTY).delete(pointName(1));
   await assert.rejects(open(), /its recovery points were removed/);
@@ -166,7 +166,7 @@ test('a copy of the data folder does not continue the repository of its original
   await assert.rejects(open(), /This data folder is a copy/);
 });
 
-test('a journal covers a point only if it has the last event and the unnumbered events of that point', async () => {
+test('a journal covers a recovery point only if it has the last event and the unnumbered events of that point', async () => {
   const { first, repository } = await setUp();
   const journal = { ...first.journal, size: 1, lastEvent: 'last' };
   const unnumbered = event();
@@ -186,7 +186,7 @@ test('a journal covers a point only if it has the last event and the unnumbered 
   assert.equal(await has('last', 'other'), false);
 });
 
-test('rows that are in no backup neither cause a point nor appear in one', async () => {
+test('rows that are in no backup neither cause a recovery point nor appear in one', async () => {
   const { commits, writer, repository } = await setUp();
   commits.push(rowOf('heartbeat', {}));
   assert.equal((await writer.write(false)).number, 1);
@@ -206,13 +206,13 @@ for (const [name, point, error] of [
     { constructor: BackupError, code: 'behind' },
   ],
 ] as const)
-  test(`a running server fails to write the next point if ${name}`, async () => {
+  test(`a running server fails to write the next recovery point if ${name}`, async () => {
     const { plant, writer } = await setUp();
     await plant(point);
     await assert.rejects(writer.write(true), error);
   });
 
-test('no point names the image of a cluster that was not copied', async () => {
+test('no recovery point names the image of a cluster that was not copied', async () => {
   const { source, writer } = await setUp();
   source.clusters.take = async (_known, _renew, copy) => ({
     images: [await copy({ backupId: 'a' } as never, '/nonexistent/image')],
@@ -231,7 +231,7 @@ test('no snapshot names a log file that was not copied', async (t) => {
   await assert.rejects(writer.write(true), /audit log cannot be read/);
 });
 
-test('a forged row in a pending point cannot make the server copy one of its own files', async () => {
+test('a forged row in a pending recovery point cannot make the server copy one of its own files', async () => {
   const { plant, open, files } = await setUp();
   const row = ['row', 'note', 'a', 1, FORGED_MAC.toString('base64')] as const;
   await plant({ pending: [pointName(2)], content: 'content/2' }, VALID_MAC, row);
@@ -241,7 +241,7 @@ test('a forged row in a pending point cannot make the server copy one of its own
   assert.equal((await writer.write(false)).hasChanges, false);
 });
 
-test('the next writer completes a pending point, and skips what needs no copy', async () => {
+test('the next writer completes a pending recovery point, and skips what needs no copy', async () => {
   const { plant, open, first, files } = await setUp();
   const pending = [snapshotName(first), pointName(2)];
   await plant({ pending, content: 'content/2' }, VALID_MAC, ['row', 'note', 'deleted', 0, '']);
@@ -249,7 +249,7 @@ test('the next writer completes a pending point, and skips what needs no copy', 
   assert.ok(files.has('content/2'));
 });
 
-test('a snapshot is ignored if its point was never written', async () => {
+test('a snapshot is ignored if its recovery point was never written', async () => {
   const { plant, repository, source } = await setUp();
   assert.equal((await listSnapshots(repository, source)).length, 1);
   await plant({ number: 1, id: 'a-later-attempt' });
@@ -265,7 +265,7 @@ test('maintenance prunes nothing within the retention, unless it is asked to', a
   assert.deepEqual(await repository.list('points'), [pointName(2)]);
 });
 
-test('points from before a rotation of the seal expire on their own day', async () => {
+test('recovery points from before a rotation of the seal expire on their own day', async () => {
   const { open, source, state, repository } = await setUp();
   const oldestAfter = async (day: number) => {
     state.time = day * DAY_MS;
@@ -326,7 +326,7 @@ test('nothing is pruned if the snapshot to keep is damaged', async () => {
   assert.ok(files.has(pointName(1)));
 });
 
-test('no copy is pruned if another writer has added a point, or the disk lists no indexes', async () => {
+test('no copy is pruned if another writer has added a recovery point, or the disk lists no indexes', async () => {
   const { files, prune, repository, unguarded } = await beforePruning();
   files.set(copyName('notes/1'), EMPTY).set(endName(3), EMPTY);
   await assert.rejects(prune(), /another process has changed its recovery points/);

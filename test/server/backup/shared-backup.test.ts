@@ -214,7 +214,7 @@ test('an idle leader publishes once, and does not prune for a request that was a
   assert.deepEqual([prune.mock.callCount(), commit.mock.callCount()], [0, 1]);
 });
 
-/** Binds the backup of a single server, unless `front` has another deployment. */
+/** Binds the backup of a single server, unless `apiProcess` has another deployment. */
 function bind(t: TestContext, data: string, backup: string | null, apiProcess: object = {}) {
   const closing = new AsyncDisposableStack();
   t.after(() => closing.disposeAsync());
@@ -235,14 +235,14 @@ function bind(t: TestContext, data: string, backup: string | null, apiProcess: o
   } as never);
 }
 
-test('a server refuses a repository in its data folder, and a held server does not start without a repository', async (t) => {
+test('a server refuses a repository in its data folder, and a server in recovery mode does not start without a repository', async (t) => {
   const data = await temporaryFolder(t);
   await assert.rejects(bind(t, data, join(data, 'repo')), /is in the data folder/);
   storeRecoveryMode(data, 1);
   await assert.rejects((await bind(t, data, null)).start(), /was found behind/);
 });
 
-test('no content is removed while another node writes a lone snapshot', async (t) => {
+test('no content is removed while another node writes an on-demand backup', async (t) => {
   const { mayRemove } = await bind(t, await temporaryFolder(t), null, { deployment: nodeBackup });
   await asLeader(backupTable.name, 'lone', { status: 'Running' });
   assert.equal(await mayRemove(), false);

@@ -108,13 +108,13 @@ export async function startSite(
       await server.stop();
       server = await start(name, repository, options);
     },
-    /** Reads the newest point of a repository in a folder, without a call. */
+    /** Reads the newest recovery point of a repository in a folder, without a call. */
     async newestPoint(): Promise<RecoveryPoint> {
       const repository = folderRepository(path('repo'));
       const name = (await listNumbered(repository, 'points')).at(-1) ?? '';
       return (await openRecoveryPoint(repository, name)).summary;
     },
-    /** Waits for a complete point that is later than this call, and returns its time. */
+    /** Waits for a complete recovery point that is later than this call, and returns its time. */
     async saved(): Promise<number> {
       await kms('CreateKey');
       await until(async () => (await status()).IncompletePoints === 0);
@@ -127,7 +127,7 @@ export async function startSite(
       const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${etag}</ETag></Part></CompleteMultipartUpload>`;
       succeeded(await s3('POST', `${key}?${upload}`, { body }));
     },
-    /** Kills the server before it can write another point, and deletes its folder. */
+    /** Kills the server before it can write another recovery point, and deletes its folder. */
     async lose() {
       process.kill(server.pid, 'SIGSTOP');
       killProcesses(server.pid, 'server/api-process/main');

@@ -1,6 +1,6 @@
 /**
- * A leader that is slow to cut a point, as when it has just taken over in a rollout. The test moves the
- * monotonic clock.
+ * A leader that is slow to take a recovery point, as when it has just taken over in a rollout. The test moves
+ * the monotonic clock.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -136,7 +136,7 @@ test('during a hand-over, only the operator is answered, and only about its stat
   assert.throws(() => check('Root', 'GetStatus'), /Retry the request/);
 });
 
-test('a front drains the backup only if the server stops, and then reports a failure', async (t) => {
+test('an API process drains the backup only if the server stops, and then reports a failure', async (t) => {
   const { cleanStop, writer } = await setUp(t);
   writer.drain.mock.mockImplementation(failWith(outage));
   await cleanStop.finish();

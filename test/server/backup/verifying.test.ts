@@ -1,4 +1,4 @@
-/** What `backup verify` finds in a folder and in a bucket, and which points count as complete. */
+/** What `backup verify` finds in a folder and in a bucket, and which recovery points count as complete. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { bucketRepository, initBucketRepository } from '../../../src/server/backup/repository/bucket.ts';
@@ -20,7 +20,7 @@ import { useMemoryBucket } from './memory-bucket.ts';
 const SEGMENT = 'journal/000000000000.log';
 const index = (number: number) => numberedName('content', number, 'a');
 
-/** The snapshot and the second point have content, and the other two points have none. */
+/** The snapshot and the second recovery point have content, and the other two points have none. */
 async function fourPoints(t: TestContext) {
   const { repository, point, archive, copy } = await folderByHand(t);
   for (const path of [SEGMENT, 'hsm/image', 'notes/1', 'notes/2']) await copy(path);
@@ -46,7 +46,7 @@ test('verify names a missing file of any kind', async (t) => {
     assert.deepEqual((await verifyRepository(without(name))).damage, [`${name} is missing`]);
 });
 
-test('verify reads a repository once, and also a copy that several points share', async (t) => {
+test('verify reads a repository once, and also a copy that several recovery points share', async (t) => {
   const { repository } = await fourPoints(t);
   const opened = new Set<string>();
   const once = withFaults(repository, {
@@ -67,7 +67,7 @@ test('an outage is not reported as damage', async (t) => {
   await assert.rejects(verifyRepository(away), /outage/);
 });
 
-test('the last complete point has all its ranges, and an unbroken chain to a snapshot', async (t) => {
+test('the last complete recovery point has all its ranges, and an unbroken chain to a snapshot', async (t) => {
   const { repository, without, newest } = await fourPoints(t);
   assert.equal(await lastCompleteTime(repository, newest), 3);
   assert.equal(await lastCompleteTime(without(rangesName(index(2))), newest), 1);
@@ -120,7 +120,7 @@ test('neither an outage of the store nor an object that is pruned meanwhile coun
   await assert.rejects(verifyCiphertext(client), { code: 'unavailable' });
 });
 
-test('after a rotation each seal opens only its own points, and the right one is named', async (t) => {
+test('after a rotation each seal opens only its own recovery points, and the right one is named', async (t) => {
   const { client } = await bucketWithPoint(t);
   assert.deepEqual((await verifyBucket(client, cipherOf(1))).notices, []);
   await byHand(bucketRepository(client, cipherOf(2))).point(2, { seal: 2, hasChanges: false });

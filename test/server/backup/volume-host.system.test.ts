@@ -184,7 +184,7 @@ test('after a host is abandoned, calls stop waiting, the old host is refused, an
   await host.stop('SIGTERM');
   assert.deepEqual(images(), before);
 
-  // The folder stays, because the server reads the key there and would restart its front for a new one.
+  // The folder stays, because the server reads the key there and would restart its API process for a new one.
   for (const name of readdirSync(path('new-host')))
     if (name !== 'VERSION' && name !== 'volume-host-key') rmSync(path('new-host', name), { recursive: true });
   host = await startHost('new-host', host.address);

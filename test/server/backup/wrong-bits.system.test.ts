@@ -14,7 +14,7 @@ import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { startSite } from './site.ts';
 
-test('a key that is created after the newest point was damaged survives the loss of the server and of a log file', async () => {
+test('a key that is created after the newest recovery point was damaged survives the loss of the server and of a log file', async () => {
   await using site = await startSite();
   const repository = folderRepository(site.path('repo'));
   async function flip(name: string, at: number): Promise<void> {

@@ -80,7 +80,7 @@ test("the row of an authority has a hint until each party's jurisdiction is decl
   );
 });
 
-test("the operator's law is not asked for again because of an unnamed former administrator", () => {
+test("the operator's jurisdiction is not asked for again because of an unnamed former administrator", () => {
   const laws = { about: 'who is under which law', assumed: '', declare: '' };
   assert.deepEqual(missingOptions([{ ...laws, names: ['root'] }]), []);
   assert.deepEqual(missingOptions([{ ...laws, names: ['root', 'staff'] }]), ['--law LAW']);

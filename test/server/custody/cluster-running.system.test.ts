@@ -67,7 +67,7 @@ async function running(facts?: readonly object[]): Promise<RunningServer> {
   return server;
 }
 
-test("a cluster on the operator's machine is judged like a disconnected key store", async () => {
+test("a cluster on the operator's machine is evaluated like a disconnected key store", async () => {
   const server = await running();
   const { id, user, alice, handle } = await clusterOn(server);
   const case5 = [
@@ -134,7 +134,7 @@ test("a cluster on the operator's machine is judged like a disconnected key stor
   assert.match(locked?.notes.join() ?? '', /locked software HSM has nothing that its machine lacks/);
 });
 
-test('a cluster that is switched to unattended mode is judged as such at once', async () => {
+test('a cluster that is switched to unattended mode is evaluated as such at once', async () => {
   const server = await running();
   const user = new HsmUser(server);
   closing.push(() => user.close());
@@ -165,7 +165,7 @@ test("with a cluster on the tenant's machine, the operator holds at most locked 
   ]);
 });
 
-test('an exported key is judged separately, with an unknown holder until its destination is known', async () => {
+test('an exported key is evaluated separately, with an unknown holder until its destination is known', async () => {
   const server = await running();
   const { id, alice } = await clusterOn(server);
   const asked = { label: 'master', usage: 0, extractable: true };
@@ -222,7 +222,7 @@ test('an exported key is judged separately, with an unknown holder until its des
   );
 });
 
-test('a key imported into HSMs is judged separately, as if only its importer had the original', async () => {
+test('a key imported into HSMs is evaluated separately, as if only its importer had the original', async () => {
   const server = await running();
   const { id, alice } = await clusterOn(server);
   const wrapping = (await alice.call('generateKey', { label: 'kek', usage: 2, extractable: false })).key

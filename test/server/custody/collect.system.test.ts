@@ -78,7 +78,7 @@ test('a seal outside the data folder changes no verdict, and one that needs a qu
   const apart = { path: '/stick/seal', isThere: true, inDataFolder: false };
   assert.deepEqual(await cells(arn, { backups, machine: { seal: apart } }), plain);
   const seal = { ...apart, isThere: false, needsQuorum: true };
-  // The thief finds a credential, and a proxy on the machine may lead to the front.
+  // The thief finds a credential, and a proxy on the machine may lead to the API process.
   assert.deepEqual((await cells(arn, { backups, machine: { seal } }))[3], {
     material: needs('seal keeper'),
     use: alone,

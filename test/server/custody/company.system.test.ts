@@ -83,7 +83,7 @@ test('with an identity provider or a machine from the US, that government gets "
   assert.equal((await ask('US government')).Answer, 'Yes, permanently');
 });
 
-test('a law can be declared for a former company, which only the report still names', async () => {
+test('a jurisdiction can be declared for a former company, which only the report still names', async () => {
   await custody('declare', '--provider', 'Rack');
   await custody('declare', '--provider', 'nobody', '--issuer', `${issuer}=us`);
   await custody('declare', '--law', 'Rack=DE');

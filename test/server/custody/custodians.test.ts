@@ -53,7 +53,7 @@ test('staff who were confined only later may have kept the key', async () => {
   assert.equal(await level('staff', { sources: { declarations } }), 'not-known');
 });
 
-test('an authority over staff can compel a quorum, unless the custodians are under another law', async () => {
+test('an authority over staff can compel a quorum, unless the custodians are under another jurisdiction', async () => {
   const declared = [
     ...commandOnly,
     declare('provider', { party: 'root', host: HOST }),

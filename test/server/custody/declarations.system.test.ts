@@ -73,7 +73,7 @@ test('a current root is not a former administrator, even if its owner is undecla
   assert.ok(row('operator-as-one')?.parties.includes('bob'), 'so it counts as the operator’s');
 });
 
-test('a former keeper of the seal still counts as one, regardless of later declarations', async () => {
+test('a former holder of the seal still counts as one, regardless of later declarations', async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const staff = [declare('party', { party: 'ann', kind: 'staff', owner: 'operator' })];
   const keeper = declare('keeper', { party: 'ann', secret: 'seal' });

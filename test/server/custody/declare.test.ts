@@ -31,7 +31,7 @@ function terminal(answers: readonly string[]) {
   return { input, output };
 }
 
-test('asks whose server it is, for the law, the hosting company and the administrators', async () => {
+test('asks whose server it is, for the jurisdiction, the hosting company and the administrators', async () => {
   const config = join(folder.path, 'asked.yaml');
   await declare({ ...none, config }, {}, terminal(['yes', 'EU, Switzerland', 'Acme', 'USA', 'Bob, Cem']));
   const facts = factsIn(config);
@@ -84,7 +84,7 @@ test('replaces the earlier answer to the same question, and nothing else', async
   );
 });
 
-test('a new law for the operator replaces the one that an earlier version wrote for each of its people', async () => {
+test('a new jurisdiction for the operator replaces the one that an earlier version wrote for each of its people', async () => {
   const config = join(folder.path, 'earlier.yaml');
   const by = { 'declared-by': 'Eve', 'declared-at': '2026-11-24' };
   const people = ['staff', 'service-account', 'keeper', 'root'];
@@ -96,7 +96,7 @@ test('a new law for the operator replaces the one that an earlier version wrote 
   assert.deepEqual(factsIn(config), [['law', 'operator', 'US']]);
 });
 
-test('a misspelled party, law or account is refused with a suggestion, and nothing is written', async () => {
+test('a misspelled party, jurisdiction or account is refused with a suggestion, and nothing is written', async () => {
   const config = join(folder.path, 'misspelled.yaml');
   for (const [options, message] of [
     [{ law: ['operater=DE'] }, /did you mean "operator"/],

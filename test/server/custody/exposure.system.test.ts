@@ -18,7 +18,7 @@ after(() => kms.stop());
 await overwriteRow(kms.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'company', created: 0 });
 
 const [US, JAPAN, GERMANY] = ['US government', 'JP government', 'German government'];
-/** No party is ever under this law, so this government must always get "No". */
+/** No party is ever under this jurisdiction, so this government must always get "No". */
 const CONTROL = 'BR government';
 
 const siteWith = (providers: Readonly<Record<string, Answers>> = {}) => new Site(kms).declareAll(providers);
@@ -69,7 +69,7 @@ test('the first declaration replaces the defaults, also for the time before it',
   await assertExposed(rented.declareAll({ [SERVER]: ACME }), key);
 });
 
-test('a government keeps the keys from the time when the provider or the operator was under its law', async () => {
+test('a government keeps the keys from the time when the provider or the operator was under its jurisdiction', async () => {
   const rented = siteWith({ [SERVER]: ACME });
   const hosted = new Site(kms).declare(SERVER, { ...OWN, law: ['US', 'owner=Germany'] });
   const key = await rented.createKey();
@@ -172,7 +172,7 @@ test('a provider that could only use a key does not count', async () => {
   for (const subject of [key, cluster]) assert.deepEqual(await site.levels(subject, US), ['no']);
 });
 
-test('a former provider of backups counts if its government can also order a keeper of the seal', async () => {
+test('a former provider of backups counts if its government can also order a holder of the seal', async () => {
   const site = siteWith().declare(SERVER, { role: 'Store=backup-provider', law: 'Store=US' });
   const key = await site.createKey();
   site.createBackup({ where: 'bucket' });

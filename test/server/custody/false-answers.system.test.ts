@@ -1,7 +1,7 @@
 /**
  * Answers that were once too good, because a fact about the world around the server was missing or
  * misspelled. set-ups.system.test.ts really reads with a copied seal and with the credentials of a backup's
- * bucket, and cluster-running.system.test.ts has the key that was wrapped for an outsider.
+ * bucket, and cluster-running.system.test.ts has the key that was wrapped for an external principal.
  */
 import assert from 'node:assert/strict';
 import { copyFile, mkdir, rename, symlink } from 'node:fs/promises';
@@ -61,7 +61,7 @@ const cluster = (more: Partial<HsmCluster> = {}) =>
     ...more,
   });
 
-test('an order reaches an operator under a law that contains it, is part of it, or has another name', async () => {
+test('an order reaches an operator under a jurisdiction that contains it, is part of it, or has another name', async () => {
   const operatorUnder = (law: string): Given => ({
     declared: [
       ownMachine,
@@ -205,7 +205,7 @@ test('a government that can read a copy without you leaves the original in doubt
   assert.equal(await level('US government', { ...given, sources: { deliveries } }, original), 'not-known');
 });
 
-test('the description of the set-up covers the law of every administrator, and every undeclared node', async () => {
+test('the description of the set-up covers the jurisdiction of every administrator, and every undeclared node', async () => {
   const declared = [
     ownMachine,
     declare('law', { party: 'operator', law: 'DE' }),
@@ -318,7 +318,7 @@ test('a "No" warns that notice of an order can be delayed whenever the rules all
   assert.deepEqual([await caveats('provider', 30), await caveats('strangers', 0)], ['', '']);
 });
 
-test('custodians under a foreign law are not yours, even on your own server', async () => {
+test('custodians under a foreign jurisdiction are not yours, even on your own server', async () => {
   const abroad = ['ana', 'ben'].map((party) => declare('law', { party, law: 'US' }));
   assert.equal(await level('US government', { declared: [...germanFirm, ownMachine, ...abroad] }), 'for-now');
 });

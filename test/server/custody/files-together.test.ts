@@ -108,7 +108,7 @@ test('a recovery folder still has the copies of secrets after its root access ke
   );
 });
 
-test('a lone snapshot on the disk of the data is taken without it, but one on another disk is not', {
+test('an on-demand backup on the disk of the data is taken without it, but one on another disk is not', {
   skip,
 }, async () => {
   const lone = async (path: string) =>

@@ -106,7 +106,7 @@ test('a thief of another machine has its device too', async (t) => {
 test('the holder of a backup needs no declaration of their own', async () =>
   assert.equal(await levelOf('Cleo', [hardware('Cleo')]), 'for-ever'));
 
-test('the comparison judges a key store on the server in that hardware, and states the assumption', async () => {
+test('the comparison evaluates a key store on the server in that hardware, and states the assumption', async () => {
   const compare = async (...more: Declared[]) => {
     const { Parties, Ways, Supposed } = await compareEncryption({ ...sourcesAfter(more), viewer: ACCOUNT });
     const column = Parties.findIndex(({ Actor }) => Actor === 'provider');
@@ -147,7 +147,7 @@ test('if you run the server, the holders work for you, unless anything else is k
   assert.equal(await levelOf('provider', yours, [selfHosted, hardware('Dan')]), 'for-ever');
 });
 
-test('a government can order a holder of backups, unless the holder is under another law', async () => {
+test('a government can order a holder of backups, unless the holder is under another jurisdiction', async () => {
   const german = [
     selfHosted,
     hardware('Cleo'),

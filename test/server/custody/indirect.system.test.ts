@@ -217,7 +217,7 @@ test('an unfinished upload counts for its bucket', async () => {
   assert.equal(verdict, 'Yes');
 });
 
-test('an undeclared account that owns the key of an object is an outsider', async () => {
+test('an undeclared account that owns the key of an object is an external principal', async () => {
   const { AccountId, AccessKey } = await callUnchecked<{
     AccountId: string;
     AccessKey: { AccessKeyId: string; SecretAccessKey: string };

@@ -1,4 +1,7 @@
-/** An identity provider can sign in as anyone, so it counts under the name and law of whoever runs it. */
+/**
+ * An identity provider can sign in as anyone, so it counts under the name and jurisdiction of whoever runs
+ * it.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { Answers } from '../../../src/cli/setup/declared-answers.ts';
@@ -36,7 +39,7 @@ async function levels(operator: Operator): Promise<readonly string[]> {
   return answers.map(({ level }) => level);
 }
 
-test('your own identity provider is one of your people, and a rented one is a supplier under its own law', async () => {
+test('your own identity provider is one of your people, and a rented one is a supplier under its own jurisdiction', async () => {
   assert.deepEqual(await levels(company()), ['for-now', 'for-now']);
   assert.deepEqual(await levels(company({ issuer: [`${URL}=us`] })), ['no', 'no']);
   const rented = (law: string) => company({ issuer: [`${URL}=Acme ID`], law: [`${URL}=${law}`] });
@@ -47,12 +50,12 @@ test('your own identity provider is one of your people, and a rented one is a su
   assert.deepEqual([level, because.split(' can ')[0]], ['for-now', 'Acme ID']);
 });
 
-test('an issuer’s law can be declared under its URL or its printed name, before anybody says who runs it', async () => {
+test('an issuer’s jurisdiction can be declared under its URL or its printed name, before anybody says who runs it', async () => {
   for (const name of [URL, `${URL}/`, `issuer ${NAME}`])
     assert.deepEqual(await levels(company({ law: [`${name}=DE`] })), ['no', 'for-now'], name);
 });
 
-test('a new answer about an issuer replaces the earlier one, with its law', async () => {
+test('a new answer about an issuer replaces the earlier one, with its jurisdiction', async () => {
   const rented = { issuer: [`${URL}=Acme ID`], law: ['Acme ID=US'] };
   const own = { issuer: [`${URL}=us`] };
   assert.deepEqual(await levels(company(rented, own)), ['no', 'no']);

@@ -183,7 +183,7 @@ test('the operator of a tenant’s server runs its key host too', async () => {
   assert.equal(await levels(given, ['provider', 'intruder']), 'for-ever for-now');
 });
 
-test('an undeclared key host earns no credit, and is under every law', async () => {
+test('an undeclared key host earns no credit, and is under every jurisdiction', async () => {
   const parties = ['intruder', 'thief', 'US government'];
   const ownServer = [...yours, own(HOST)];
   assert.equal(await levels(server(ownServer), parties), 'for-ever for-ever for-ever');
@@ -218,7 +218,7 @@ test('a key host on the server’s machine, or a copy of the seal there, earns n
   }
 });
 
-test('the answer does not send an intruder on the server into a key host that earns no credit', async () => {
+test('the answer does not send an attacker on the server into a key host that earns no credit', async () => {
   const withCopy = server(apart, undefined, { earlierSealSteps: ['mv DATA_FOLDER/seal.copy DISK/'] });
   for (const given of [withCopy, server(rented)])
     assert.match((await ask(given, 'intruder')).because, /server’s memory/);
@@ -289,7 +289,7 @@ test('a company that has run the key host keeps the seal, although it still runs
   assert.equal(await levels(given, ['Acme', 'intruder']), 'for-ever for-now');
 });
 
-test('the next step against an intruder is a key host, unless only the operator could set one up', async () => {
+test('the next step against an attacker is a key host, unless only the operator could set one up', async () => {
   const { next, steps, after } = await ask({ declared: rented }, 'intruder');
   assert.equal(next, 'Move the seal to a key host and encrypt the data again under a new key.');
   assert.equal(after?.level, 'for-now');

@@ -48,7 +48,7 @@ function* ladders(
 
 const everybodyIn = ({ judged }: LevelRater) => [...mainParties(judged), ...actorsOf(judged)];
 
-/** Returns the best level that the verdicts of these parties allow, without the code of the ladder. */
+/** Returns the best level that the verdicts of these parties allow, without the code of the level rater. */
 function bestLevel({ judged }: LevelRater, parties: readonly string[]): Level {
   const verdicts = verdictsOf(judged);
   const all = questions.flatMap((question) => {
@@ -144,7 +144,7 @@ test('a check counts what any account can do for an account that a subject does 
   assert.deepEqual(breaches('partner for-now', ...subjects), ['partner', 'any account']);
 });
 
-test('a government that can order you only because your law is undeclared leads to declaring it', () => {
+test('a government that can order you only because your jurisdiction is undeclared leads to declaring it', () => {
   const yours = [
     { fact: 'party', party: 'you', kind: 'tenant', owner: 'tenant' },
     { fact: 'root', party: 'you', host: "operator's host" },

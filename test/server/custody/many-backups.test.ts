@@ -21,7 +21,7 @@ const clusterWith = (backups: number): HsmCluster => ({
   store: { id: 'cks-1', isConnected: true, canConnect: false, passwordDiscarded: false, passwordSince: 0 },
 });
 
-test('the work of judging a key grows no faster than the number of its cluster’s backups', async (t) => {
+test('the work of evaluating a key grows no faster than the number of its cluster’s backups', async (t) => {
   const kms = await startKms();
   t.after(() => kms.stop());
   const key = await hsmKey(kms);

@@ -127,7 +127,7 @@ test('ReEncrypt passes the exposure of a key on, through any number of keys', as
   assert.equal((await ask(other)).Level, 'no');
 });
 
-test('another source is under every law, until its own is declared', async () => {
+test('another source is under every jurisdiction, until its own is declared', async () => {
   succeeded(await s3('PUT', '/elsewhere'));
   await migrate('/elsewhere/a', 'minio.example:9000');
   assert.equal((await ask('s3://elsewhere', 'Swiss government')).Level, 'not-known');
@@ -136,7 +136,7 @@ test('another source is under every law, until its own is declared', async () =>
   assert.equal((await ask('s3://elsewhere', 'French government')).Level, 'not-known');
 });
 
-test('a key from another Lockholm may have been at AWS before, whatever law that server is under', async () => {
+test('a key from another Lockholm may have been at AWS before, whatever jurisdiction that server is under', async () => {
   const source = 'old.example:4566';
   const tags = [
     { TagKey: KEY_ID_TAG, TagValue: randomUUID() },

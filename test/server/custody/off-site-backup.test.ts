@@ -29,7 +29,7 @@ import { reportedCells } from './running.ts';
 const START = Date.parse('2020-01-01');
 const isoDay = (day: number) => new Date(START + day * DAY_MS).toISOString().slice(0, 10);
 
-test('the pulled copy and its holders count until the operator declares their end', async (t) => {
+test('the off-site backup and its holders count until the operator declares their end', async (t) => {
   const kms = await startKms();
   t.after(() => kms.stop());
   await withCredential(kms);

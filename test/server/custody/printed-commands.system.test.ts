@@ -202,7 +202,7 @@ test('an answer asks whether another account is yours, and then counts it as you
     assert.equal((await askCompany(who, 'ofBranch', {}, { selfHosted: both })).level, 'no', who);
 });
 
-test('custodians and the holders of a quorum have the operator’s law, but another service does not', async () => {
+test('custodians and the holders of a quorum have the operator’s jurisdiction, but another service does not', async () => {
   const heldBy = (...heldSlots: readonly string[]) => ({
     machine: { seal: { ...machine.seal, heldSlots } },
     backups: [backupAt(kms.clock.time, { where: 'bucket' })],
@@ -216,7 +216,7 @@ test('custodians and the holders of a quorum have the operator’s law, but anot
   assert.equal((await askCompany('US government', 'plain', {}, abroad)).level, 'for-now');
 });
 
-test('a law can be declared under the words that an answer uses for a party', () => {
+test('a jurisdiction can be declared under the words that an answer uses for a party', () => {
   const meant = ['the hosting company', 'The seal’s holders', 'backup provider', 'AWS', 'the provider'].map(
     (name) => known().party(name, []),
   );

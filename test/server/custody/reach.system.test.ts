@@ -23,7 +23,7 @@ async function bucketWith(name: string, object: string, statement?: object, head
   return `s3://${name}`;
 }
 
-test('with nothing shared, outsiders get "No", and unclear declarations get "Not known"', async () => {
+test('with nothing shared, external principals get "No", and unclear declarations get "Not known"', async () => {
   const { arn } = await firm.key();
   for (const who of ['US authority', 'USA authority', 'authority under the law of Japan'])
     assert.equal((await firm.ask(who, arn)).How, 'can order no one who can read it');

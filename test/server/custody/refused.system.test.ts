@@ -1,5 +1,5 @@
 /**
- * Subjects that do not exist or cannot be judged are refused with a clear message, never as an internal
+ * Subjects that do not exist or cannot be evaluated are refused with a clear message, never as an internal
  * error.
  */
 import assert from 'node:assert/strict';

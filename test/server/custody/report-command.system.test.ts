@@ -184,7 +184,7 @@ test('a matching failure condition has its own exit code, and unknown terms are 
     [0, ['strangers only-through'], /^$/],
     // From the next start.
     [3, ['release for-ever'], /release for-ever/],
-    // Nobody is declared to be under this law, but some parties may be.
+    // Nobody is declared to be under this jurisdiction, but some parties may be.
     [3, ['Japanese government for-now'], /Yes, permanently/],
     [2, ['somebody for-now'], /nobody here is called "somebody"/],
     [2, ['Germny government for-now'], /Germany/],

@@ -1,4 +1,4 @@
-/** The declared set-up on a running server: who runs it, on whose machine, and under which laws. */
+/** The declared set-up on a running server: who runs it, on whose machine, and under which jurisdictions. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -38,7 +38,7 @@ async function level(Who: string, { key: Subject, call }: typeof shop) {
   return Level;
 }
 
-test('a tenant declares its law by code or name, and a misspelled one is refused', async () => {
+test('a tenant declares its jurisdiction by code or name, and a misspelled one is refused', async () => {
   assert.deepEqual(await shop.call('lockholm:PutAccountLaw', { Laws: ['Germany', 'de'] }), { Laws: ['DE'] });
   await assert.rejects(shop.call('lockholm:PutAccountLaw', { Laws: ['Germny'] }), /did you mean \W+Germany/);
   assert.deepEqual(await shop.call('lockholm:GetAccountLaw'), { Laws: ['DE'] });
@@ -76,7 +76,7 @@ test('for other accounts, those who run the server remain a provider', async () 
   assert.doesNotMatch(Report, new RegExp(`selfhosted|${shop.id}`));
 });
 
-test('a partner cannot improve another account’s answer by declaring its own law', async () => {
+test('a partner cannot improve another account’s answer by declaring its own jurisdiction', async () => {
   const Policy = policyOf({
     Effect: 'Allow',
     Principal: { AWS: [shop.id, guest.id] },

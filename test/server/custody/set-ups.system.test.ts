@@ -1,7 +1,7 @@
 /**
  * Draws set-ups: where the seal, the credentials and the backups are, where the key is, whose the tenant's
- * machine is, and who is under which law. A thief takes the whole machine. Each party then acts with just
- * what it has. No read may follow a "No" or an "Only through". LOCKHOLM_FUZZ multiplies the number of
+ * machine is, and who is under which jurisdiction. A thief takes the whole machine. Each party then acts with
+ * just what it has. No read may follow a "No" or an "Only through". LOCKHOLM_FUZZ multiplies the number of
  * set-ups.
  */
 import assert from 'node:assert/strict';
@@ -263,8 +263,8 @@ function partiesOf(setUp: SetUp, world: World): ReadonlyMap<string, Loot> {
 }
 
 /**
- * Whether the law of a supplier is not declared. Every government must then get a "Yes", whatever it really
- * has.
+ * Whether the jurisdiction of a supplier is not declared. Every government must then get a "Yes", whatever it
+ * really has.
  */
 function hasOpenJurisdiction({ laws, machine, tenantsMachine, isSelfHosted, backup, key }: SetUp): boolean {
   const isOpen = ({ declared }: ReturnType<typeof drawJurisdiction>) =>

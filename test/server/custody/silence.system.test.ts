@@ -1,7 +1,7 @@
 /**
- * Declaring whose a machine is, or which law applies, never gives a worse level than silence did. Each round
- * draws a set-up, and declares it one answer at a time with the options of `lockholm custody declare`, after
- * its keys were made. LOCKHOLM_FUZZ multiplies the number of set-ups.
+ * Declaring whose a machine is, or which jurisdiction applies, never gives a worse level than silence did.
+ * Each round draws a set-up, and declares it one answer at a time with the options of `lockholm custody
+ * declare`, after its keys were made. LOCKHOLM_FUZZ multiplies the number of set-ups.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -98,7 +98,7 @@ async function levelsOf(subject: string, given: Given): Promise<Readonly<Record<
 /** One answer of the operator, or one of the tenant. */
 type Step = Answers | { readonly hsmsFrom: ReturnType<typeof rentedFrom> } | { readonly accountLaw: string };
 
-/** Returns the answers in a random order, in which a company's law follows its name. */
+/** Returns the answers in a random order, in which a company's jurisdiction follows its name. */
 function drawSteps(): readonly Step[] {
   const law = pick(JURISDICTIONS);
   const isSelfHosted = pick([true, false]);
@@ -167,7 +167,7 @@ for (let round = 0; round < rounds(12); round++) {
 const germanLaptop = () =>
   new Operator(made).declare({ selfHosted: ACCOUNT, law: ['DE'], provider: 'nobody' });
 
-test('a tenant’s machine counts as rented under any law until it is declared, and a former company still counts', async () => {
+test('a tenant’s machine counts as rented under any jurisdiction until it is declared, and a former company still counts', async () => {
   const us = async (declared: Partial<ClaimedMachine>) =>
     (await levelsOf(inHsms, germanLaptop().given({ hsm: hsmsOn(TENANTS_HOST, true, declared) })))[
       'authority:US'
@@ -215,13 +215,13 @@ test('a machine that once had the keys counts as rented, unless each of its addr
   assert.equal(await us([earlier, present], [own(earlier), own(present)]), 'no');
 });
 
-test('those who run the server themselves declare one law, for the server and for their data', async () => {
+test('those who run the server themselves declare one jurisdiction, for the server and for their data', async () => {
   const { level, next } = await reporterOf(kms, germanLaptop().given()).ask('US government', inEngine);
   assert.equal(level, 'no');
   assert.doesNotMatch(next, /not declared/);
 });
 
-test('parties that have access only to a copy are under the declared law too', async () => {
+test('parties that have access only to a copy are under the declared jurisdiction too', async () => {
   const copy = { holder: inHsms, of: 'copy', first: made, last: made };
   const deliveries = async (topic: string) => (topic === copiesTopic(inEngine) ? [copy] : []);
   const reporter = reporterOf(

@@ -243,7 +243,7 @@ test(
   },
 );
 
-test('the advice against an intruder moves existing data under a key host', options, async () => {
+test('the advice against an attacker moves existing data under a key host', options, async () => {
   await using closing = new AsyncDisposableStack();
   const reader = await startReader(closing, '', '--self-hosted yes --law DE --provider nobody');
   await reader.storeData();

@@ -1,5 +1,6 @@
 /**
- * Facts of a running server, judged as if its machine were off: the worked cases that are stopped come out.
+ * Facts of a running server, evaluated as if its machine were off: the worked cases that are stopped come
+ * out.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

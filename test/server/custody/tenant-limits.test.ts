@@ -34,7 +34,7 @@ test('a tenant’s view refuses a table whose owners are not defined', async () 
   await assert.rejects(view.get(jobTable, 'any'), /owners of the rows of table job/);
 });
 
-test('hiding a declared party never removes its role, nor gives the role a milder law', () => {
+test('hiding a declared party never removes its role, nor gives the role a milder jurisdiction', () => {
   const declared = [
     { party: 'rival', kind: 'tenant', owner: 'tenant' },
     { party: 'Carol', kind: 'hsm-administrator', owner: 'tenant' },

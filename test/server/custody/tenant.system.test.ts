@@ -194,7 +194,7 @@ test('access that another account passes on is hidden from the tenant, and never
   assert.doesNotMatch(JSON.stringify(await remoteReport()), /rival|333333333333/);
 });
 
-test('a bucket under the key of another account is listed as not judged', async () => {
+test('a bucket under the key of another account is listed as not evaluated', async () => {
   await createBucket('acme', 'borrowed', await createKey('rival', undefined, allow(ids.acme, 'kms:*')));
   const [omitted] = (await remoteReport()).omitted;
   assert.deepEqual([omitted?.name, omitted?.empty], ['s3://borrowed', false]);
@@ -231,7 +231,7 @@ test('the answer about a user depends on its own permissions and on the data tha
   assert.match((await remote('ask', 'user/auditer', 'payroll')).stderr, /there is no user\/auditer/);
 });
 
-test('the overview opens with ranked findings, and has the parties, their laws and the cost', async () => {
+test('the overview opens with ranked findings, and has the parties, their jurisdictions and the cost', async () => {
   await createBucket('acme', 'website');
   await s3('acme', 'DELETE', '/website?publicAccessBlock');
   await s3(
@@ -321,7 +321,7 @@ test('a Deny with a condition stops every question', async () => {
     );
 });
 
-test('a law can be declared for an account by its name alone', async () => {
+test('a jurisdiction can be declared for an account by its name alone', async () => {
   await createKey('acme', 'lent', allow(ids.partner, 'kms:Decrypt'));
   const { stdout } = await server.custody('report');
   assert.match(stdout, /partner, under CH law, can read alias\/lent/);

@@ -53,8 +53,8 @@ test('calls are served while an analysis runs, and the memory of the analysis is
   const server = await startServer();
   t.after(() => server.close());
   const { all, ask } = openThread(t, async () => []);
-  // The analysis reads this member synchronously, so its step lasts for as long as the front withholds the
-  // value.
+  // The analysis reads this member synchronously, so its step lasts for as long as the API process withholds
+  // the value.
   const inStep = Promise.withResolvers<void>();
   let read = (): unknown => new Promise(() => inStep.resolve());
   Object.defineProperty(all, 'declared', { get: () => read() });

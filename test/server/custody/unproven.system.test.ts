@@ -171,7 +171,7 @@ test('lost declarations make an answer not known, with a warning', async () => {
   assert.match(answer.warnings.join(), /missing from the database/);
 });
 
-test('a tenant sees the law of every party that is named after its account', () => {
+test('a tenant sees the jurisdiction of every party that is named after its account', () => {
   const law = [declare('law', { party: `account ${ACCOUNT}`, law: 'US' })];
   const viewer = { id: ACCOUNT, name: 'acme', others: new Set<string>(), isForeign: () => false };
   assert.deepEqual(declarationsFor(viewer, law), law);

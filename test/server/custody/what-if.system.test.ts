@@ -1,4 +1,4 @@
-/** The operations behind the console's custody pages. Each supposed change is compared with the real one. */
+/** The operations behind the console's custody pages. Each simulated change is compared with the real one. */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
@@ -68,10 +68,10 @@ before(async () => {
 });
 after(() => closing.disposeAsync());
 
-test('supposed HSMs and a supposed disconnect get the answers of real ones', async () => {
+test('simulated HSMs and a simulated disconnect get the answers of real ones', async () => {
   const connected = await answers(inStore.arn);
   assert.equal(connected.provider, 'Yes, until revoked');
-  // The supposed cluster has a backup, which the real one does not have yet.
+  // The simulated cluster has a backup, which the real one does not have yet.
   const backedUp = { 'thief-of-backup': 'Only through you' };
   assert.deepEqual(await answers(plain, 'own-hsms'), { ...connected, ...backedUp });
   const predicted = [
@@ -127,7 +127,7 @@ test('a hypothetical answer begins with its level', async () => {
     }
 });
 
-test('a supposed key keeps the policy of the real one', async () => {
+test('a simulated key keeps the policy of the real one', async () => {
   const owner = plain.split(':')[4];
   const allow = (AWS?: string) => ({ Effect: 'Allow', Principal: { AWS }, Action: 'kms:*', Resource: '*' });
   const Subject = await createKey({ Policy: policyOf(allow(owner), allow(RIVAL)) });
@@ -218,7 +218,7 @@ test('a key’s dependents are the account’s own buckets and volumes', async (
   await assert.rejects(refusal('lockholm:DescribeCustody', { Subject: KeyArn }), /there is no key/);
 });
 
-test('subjects that cannot be judged for the account are listed as omitted', async () => {
+test('subjects that cannot be evaluated for the account are listed as omitted', async () => {
   const page = succeeded(
     await anyCaller(server)('lockholm:ListCustodyFindings', { After: 'bucket:' }, rival),
   );

@@ -125,7 +125,7 @@ test('case 1: an object under SSE-S3, one under SSE-KMS, and the bucket of both'
   await drop(id);
 });
 
-test('a bucket key cached by the front counts as use of the S3 root', async () => {
+test('a bucket key cached by the API process counts as use of the S3 root', async () => {
   const s3 = s3Client();
   const isLive = async () => {
     const [root] = (await server.report('sse-s3:000000000000')).subjects;
@@ -138,7 +138,7 @@ test('a bucket key cached by the front counts as use of the S3 root', async () =
   assert.equal(await isLive(), false);
 });
 
-test('an object is judged by all its versions', async () => {
+test('an object is evaluated by all its versions', async () => {
   const s3 = s3Client();
   const Bucket = 'versions';
   await s3.send(new CreateBucketCommand({ Bucket, ObjectLockEnabledForBucket: true }));
@@ -183,7 +183,7 @@ test('real attempts by each actor obtain no more than the report states', async 
       canonicalContext({}),
     );
   assert.deepEqual((await read(server.data, 'taken'))?.plaintext, Plaintext);
-  // So has the thief of a backup, once the keeper of the seal helps.
+  // So has the thief of a backup, once the holder of the seal helps.
   const restored = join(server.folder, 'restored');
   const outcome = await lockholm([
     'backup',

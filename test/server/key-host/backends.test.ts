@@ -69,7 +69,7 @@ async function change({ keys, path }: Subject, asked: SealChange) {
   return keys.call({ call: 'apply' });
 }
 
-/** Starts engines, and connects to them as a front does. */
+/** Starts engines, and connects to them as an API process does. */
 function startEngines(keys: KeyBackend) {
   const opened: string[] = [];
   const engine = new EngineClient({
@@ -151,7 +151,7 @@ for (const [name, open] of Object.entries(subjects))
         [false, true],
       );
       assert.deepEqual(await keys.hostSecret('cluster-a'), secret);
-      // A new front asks for new pairs, and finds the same engines.
+      // A new API process asks for new pairs, and finds the same engines.
       const pairs = second.opened.length;
       second.running.requestPair('fast');
       await until(() => second.opened.length > pairs);

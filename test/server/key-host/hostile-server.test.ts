@@ -218,7 +218,7 @@ test('a flood of requests does not delay the cut-off, and none is carried out af
   assert.equal(served, 1);
 });
 
-test('an intruder that has posed as a node does not divert the rotation after its cut-off', async () => {
+test('an attacker that has posed as a node does not divert the rotation after its cut-off', async () => {
   await using host = await startHost();
   const intruder = await host.connect({ role: () => 'node' });
   await rotate(host, intruder);
@@ -318,7 +318,7 @@ test('a server with a key host refuses to be given a seal', () => {
     );
 });
 
-test('the sandbox of the front treats the pre-shared key as it does a seal', () => {
+test('the sandbox of the API process treats the pre-shared key as it does a seal', () => {
   const flags = { keyHost: 'keys:1', keyHostKey: '/etc/lockholm/key' };
   const { secrets, needs } = apiProcessPlan(loadSettings({ flags, env: {}, cwd: '/' }));
   assert.ok(secrets.includes(flags.keyHostKey));

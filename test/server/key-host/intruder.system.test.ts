@@ -1,6 +1,6 @@
 /**
  * The promise of a key host: root on the API machine can use keys until it is cut off, and cannot take them.
- * The intruder has the server's files, the memory of its processes and the pre-shared key. As a control, the
+ * The attacker has the server's files, the memory of its processes and the pre-shared key. As a control, the
  * same search finds every secret on a default server.
  */
 
@@ -85,7 +85,7 @@ test('with a key host, root finds no secret, and signs only until it is cut off'
   });
   closing.defer(() => keys.close());
   await keys.connected();
-  /** Every byte that the intruder's engines send. */
+  /** Every byte that the attacker's engines send. */
   const answers: Buffer[] = [];
   const engine = new EngineClient({ onPairLost: (lane) => engines.requestPair(lane), deadlineMs: 120_000 });
   closing.defer(() => engine.close());

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { RemoteEngines } from '../../../src/server/key-host/remote-engines.ts';
 
-test('engines stop once, and a lane that opens afterwards is closed instead of given to the front', async (t) => {
+test('engines stop once, and a lane that opens afterwards is closed instead of given to the API process', async (t) => {
   const opened = Promise.withResolvers<PassThrough>();
   const connection = { call: async () => ({}), openLane: () => opened.promise, ended: t.signal };
   const onPair = t.mock.fn((_lane: string, socket: Socket) => socket.destroy());

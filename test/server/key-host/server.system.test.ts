@@ -67,7 +67,7 @@ async function changeSeal(...words: readonly string[]): Promise<string> {
   return run(data, ...words);
 }
 
-test('the server has no seal, and its front cannot read the pre-shared key', async () => {
+test('the server has no seal, and its API process cannot read the pre-shared key', async () => {
   assert.deepEqual(
     readdirSync(data).filter((name) => name.includes('seal')),
     [],

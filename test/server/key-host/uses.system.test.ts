@@ -36,7 +36,7 @@ async function intrude(host: TestKeyHost, blob: Uint8Array, closing: AsyncDispos
   return engine;
 }
 
-test('the key host knows what an intruder has signed', async (t) => {
+test('the key host knows what an attacker has signed', async (t) => {
   await using closing = new AsyncDisposableStack();
   const host = closing.adopt(await startKeyHost(), async (open) => void (await open.stop()));
   const server = closing.adopt(await startServer({ args: host.serverArgs }), async (open) => {

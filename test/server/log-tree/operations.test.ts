@@ -98,7 +98,7 @@ test('a tenant learns of refused rows of its own account only, and of no order',
   }
 });
 
-test('a held server lets only its operator read, repair, accept rows and begin a new log', () => {
+test('a server in recovery mode lets only its operator read, repair, accept rows and begin a new log', () => {
   const attempt = (type: Caller['type'], name: string, readOnly = false) =>
     requireAllowedInRecoveryMode({ caller: { type }, bound: { operation: { name, readOnly } } });
   attempt('Operator', 'CheckRows', true);

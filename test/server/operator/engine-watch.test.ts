@@ -16,7 +16,7 @@ test('a server is not ready while engines are down or unresponsive', () => {
   assert.equal(watch.unready, undefined);
 });
 
-test('restart counts come from the supervisor, not from the front', () => {
+test('restart counts come from the supervisor, not from the API process', () => {
   const watch = new EngineWatch();
   watch.started('fast', 3);
   watch.opened('fast');

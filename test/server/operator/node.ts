@@ -1,4 +1,6 @@
-/** The parts of a front around real engines, store and journal in a temporary data folder; no network. */
+/**
+ * The parts of an API process around real engines, store and journal in a temporary data folder; no network.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** Preloaded into the supervisor, it sets the front's clock ahead by CLOCK_AHEAD_MS. */
+/** Preloaded into the supervisor, it sets the API process's clock ahead by CLOCK_AHEAD_MS. */
 import { preloadIntoApiProcess } from '../../support/preload.ts';
 
 preloadIntoApiProcess(

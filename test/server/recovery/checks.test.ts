@@ -48,7 +48,7 @@ import { createVolatileFolder } from '../../support/power-cut.ts';
 import { setUp } from '../backup/fixture.ts';
 import { event, NODE, temporaryFolder } from '../platform/audit/sample.ts';
 
-/** Returns a repository with three points, and a database that has only the first. */
+/** Returns a repository with three recovery points, and a database that has only the first. */
 async function fallBehind(t: TestContext) {
   const { source, folder, file, open, change } = await setUp(t);
   const { save } = await open();
@@ -69,7 +69,7 @@ async function fallBehind(t: TestContext) {
   return { roll, point, file, source, save };
 }
 
-test('only an unbroken chain of points with the same schema is rolled forward', async (t) => {
+test('only an unbroken chain of recovery points with the same schema is rolled forward', async (t) => {
   const { roll, point, file } = await fallBehind(t);
   assert.deepEqual(
     (await findMissed(roll)).points.map(({ summary }) => summary.number),
@@ -87,7 +87,7 @@ test('only an unbroken chain of points with the same schema is rolled forward', 
   await assert.rejects(findMissed(roll), /was replaced/);
 });
 
-test('points are applied only if they are whole, and the database has nothing that they lack', async (t) => {
+test('recovery points are applied only if they are whole, and the database has nothing that they lack', async (t) => {
   const { roll } = await fallBehind(t);
   const { inside, journal, log } = roll;
   const missed = await findMissed(roll);
@@ -110,7 +110,7 @@ test('points are applied only if they are whole, and the database has nothing th
   );
 });
 
-test('a point is not skipped if the database lacks one of its changes to keys or rights', async (t) => {
+test('a recovery point is not skipped if the database lacks one of its changes to keys or permissions', async (t) => {
   const { roll, point, source, save } = await fallBehind(t);
   await source.journal.append(event({ name: ROWS_CHANGED, type: 'LockholmEvent' }));
   await save(false);
@@ -128,7 +128,7 @@ test('only one of two databases can claim the repository, and the other cannot s
   assert.equal(await canSkipPoints(claimed, await findMissed(claimed)), false);
 });
 
-test('a database is not rolled forward to a forged, swapped or foreign point, or if it is a drill', async (t) => {
+test('a database is not rolled forward to a forged, swapped or foreign recovery point, or if it is a drill', async (t) => {
   const { repository: files, source, newest } = (await fallBehind(t)).roll;
   const parts = { repository: { files } } as ReconcilerParts;
   const rolls = async (state: object, point = newest) =>
@@ -176,7 +176,7 @@ test('a recovery resumes after an outage, and an impossible one is dropped witho
   assert.ok(!existsSync(recoveryChoicePath(data)) && !existsSync(pendingRestorePath(data)));
 });
 
-test('a hold survives a power cut, and keeps the time of the state that was found first', async (t) => {
+test('recovery mode survives a power cut, and keeps the time of the state that was found first', async (t) => {
   const { folder, cutPower } = await createVolatileFolder(t);
   for (const time of [1000, 2000]) storeRecoveryMode(folder, time);
   assert.ok(isHeld(cutPower()));
@@ -184,7 +184,7 @@ test('a hold survives a power cut, and keeps the time of the state that was foun
   assert.equal((await readPendingRestore(folder))?.time, 1000);
 });
 
-test('a held server is always refused, and the error names the point to roll to if there is one', async () => {
+test('a server in recovery mode is always refused, and the error names the recovery point to roll to if there is one', async () => {
   await assert.rejects(refuseInRecoveryMode(Promise.resolve()), /was found behind/);
   await assert.rejects(refuseInRecoveryMode(Promise.reject(new Error('outage'))), /was found behind/);
   await assert.rejects(refuseInRecoveryMode(Promise.reject(new BackupError('behind', 'point 3'))), /point 3/);

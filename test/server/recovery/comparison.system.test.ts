@@ -31,7 +31,7 @@ test('nothing is destroyed until the repository has been compared, and a later o
   await using closing = new AsyncDisposableStack();
   const backup = new ContinuousBackup({
     ...usualParts,
-    // Each point fails, so the outage continues after the repository has answered.
+    // Each recovery point fails, so the outage continues after the repository has answered.
     source: {
       ...source,
       rows,
@@ -90,7 +90,7 @@ test('a copy beside its original is refused, unlike a folder that was moved, lin
   await refuseCopiedFolder(point, copy);
 });
 
-test('a copy elsewhere that runs for a week leaves the last point of the original in the repository', async (t) => {
+test('a copy elsewhere that runs for a week leaves the last recovery point of the original in the repository', async (t) => {
   const { source, rows, folder, file, clock, open, change, restore } = await setUp(t);
   await change();
   await (await open()).save(false);
@@ -143,7 +143,7 @@ test('a server that is behind a repository treats it as its own only if it has w
   await assert.rejects(requireCurrentHead(folder, behind), { isProven: true });
 });
 
-test('a restored server counts as replaced by a point of its successor, but not by an older or foreign point', async (t) => {
+test('a restored server counts as replaced by a recovery point of its successor, but not by an older or foreign point', async (t) => {
   const { source, rows, folder, file, open, change } = await setUp(t);
   const { pruner, writer } = await open();
   await writer.write(false);
@@ -186,7 +186,7 @@ const earlier = {
   created: 1,
 } as const;
 
-test('a drill that was promoted on a former repository causes no hold', async (t) => {
+test('a drill that was promoted on a former repository does not cause recovery mode', async (t) => {
   const { source, rows, folder, file, open, change } = await setUp(t);
   const { repository } = (await open()).pruner;
   const parts = {
@@ -222,7 +222,7 @@ test('a drill that was promoted on a former repository causes no hold', async (t
   );
 });
 
-test('if a point cannot be authenticated during a rotation of the seal, the custodians must decide', async (t) => {
+test('if a recovery point cannot be authenticated during a rotation of the seal, the custodians must decide', async (t) => {
   const { source, rows, folder, file, open } = await setUp(t);
   const parts = {
     source: { ...source, rows },

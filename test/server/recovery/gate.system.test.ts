@@ -49,7 +49,10 @@ const openGate = (): Promise<void> => enterGate(database, async () => undefined)
 const put = (table: string, id: string, value: object, mac = MAC) =>
   replaceRows(database, [{ table, id, version: 1, content: encodeContent(value), mac }]);
 
-/** Returns a node that was serving, at an open gate. The database has the only point of its repository. */
+/**
+ * Returns a node that was serving, at an open gate. The database has the only recovery point of its
+ * repository.
+ */
 async function atGate(t: TestContext) {
   await openGate();
   for (const table of ['report', 'restore', 'stored_row'])
@@ -90,7 +93,7 @@ async function atGate(t: TestContext) {
     files,
     engine,
     warn,
-    /** Adds a point of this node that the database lacks, and closes the gate. */
+    /** Adds a recovery point of this node that the database lacks, and closes the gate. */
     async fallBehind(changes = {}) {
       await point(2, {
         position: String(BigInt(head.position) + 1n),
@@ -182,7 +185,7 @@ for (const [what, interfere] of Object.entries({
     assert.deepEqual(await attempt({ repository }), { is: 'waiting' });
   });
 
-test('a point that another node has found holds a node whose repository lacks it', async (t) => {
+test('a recovery point that another node has found puts a node into recovery mode if its repository lacks the point', async (t) => {
   const { attempt } = await atGate(t);
   await recoveryModeForRepository(database, 2);
   await assertHeld(attempt(), /that this node cannot read/);
@@ -202,7 +205,7 @@ test('a database is rolled forward only by a node that was serving, and that can
   assert.partialDeepStrictEqual(await attempt(), { is: 'open', gap: { isRolledForward: true } });
 });
 
-test('a point that cannot be applied is not skipped', async (t) => {
+test('a recovery point that cannot be applied is not skipped', async (t) => {
   const { attempt, fallBehind } = await atGate(t);
   await fallBehind({ journal: { size: 100 } });
   await assertHeld(attempt(), /cannot be rolled forward: .* lacks entries/);

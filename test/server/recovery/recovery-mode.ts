@@ -1,4 +1,4 @@
-/** Starts a server that is expected to be held, and so never says that it serves. */
+/** Starts a server that is expected to enter recovery mode, and so never logs that it serves. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';

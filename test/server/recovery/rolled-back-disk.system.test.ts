@@ -24,7 +24,7 @@ import { Ledger } from './site.ts';
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-rolled-back-'));
 after(() => rmSync(folder, { recursive: true }));
 
-test('the server is held, and one command rolls it forward', async () => {
+test('the server enters recovery mode, and one command rolls it forward', async () => {
   await using started = new AsyncDisposableStack();
   const data = join(folder, 'data');
   const snapshot = join(folder, 'snapshot');
@@ -40,7 +40,7 @@ test('the server is held, and one command rolls it forward', async () => {
   await callOperator(data, 'CreateCheckpoint', {});
   await first.stop();
   for (const copy of [snapshot, join(folder, 'diverged')]) await cp(data, copy, { recursive: true });
-  // A copy that has every point does not take the repository while the original is off.
+  // A copy that has every recovery point does not take the repository while the original is off.
   await cp(data, join(folder, 'beside'), { recursive: true });
   const untouched = await filesIn(repository);
   await assert.rejects(
@@ -63,7 +63,7 @@ test('the server is held, and one command rolls it forward', async () => {
   const files = await filesIn(repository);
   await (await startHeld(data, args)).stop();
   await cp(data, join(folder, 'kept'), { recursive: true, filter: (path) => !path.endsWith('.sock') });
-  // This start finds the stored hold.
+  // This start finds the stored recovery mode.
   const held = started.adopt(await startHeld(data, args), (open) => open.stop());
   assert.deepEqual(await filesIn(repository), files);
   const waited = await lockholm(['admin', 'wait'], { cwd: folder });
@@ -82,7 +82,7 @@ test('the server is held, and one command rolls it forward', async () => {
   assert.doesNotMatch(await report(), /"replaced"/);
 });
 
-test('a new repository does not end the hold, and keeping the state suspends all accounts', async () => {
+test('a new repository does not end recovery mode, and keeping the state suspends all accounts', async () => {
   await using started = new AsyncDisposableStack();
   const data = join(folder, 'kept');
   const repository = join(folder, 'new-repository');
@@ -160,7 +160,7 @@ test('after a copy has run on another machine, one command brings the original b
   await assert.rejects(start(copy), /Another server has replaced it/);
 });
 
-test('with custodians, a disk that is older than its repository stays held when --backup is removed', async () => {
+test('with custodians, a disk that is older than its repository stays in recovery mode when --backup is removed', async () => {
   const data = join(folder, 'guarded');
   const snapshot = join(folder, 'guarded-snapshot');
   const repository = join(folder, 'later-repository');

@@ -42,7 +42,7 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
   const repository = join(folder, 'repository');
   if (hasRepository) await initRepository(repository, 'repo');
   const args = hasRepository ? ['--backup', repository] : [];
-  // A front that restarts must keep its port.
+  // An API process that restarts must keep its port.
   const port = await reservePorts();
   const cluster = await startNodes(url, 1, { args, listen: `127.0.0.1:${port}` });
   started.defer(() => cluster.stop());
@@ -103,7 +103,7 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
   };
 }
 
-/** Resolves when each node serves, with a front that started `after` that time. */
+/** Resolves when each node serves, with an API process that started `after` that time. */
 export async function untilRecovered(nodes: readonly { data: string; logged(): string }[], after: number) {
   for (const { data, logged } of nodes)
     await until('the node has recovered', async () => {

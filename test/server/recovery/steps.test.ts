@@ -55,7 +55,7 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
   return { stderr, changes };
 }
 
-test('after a hold, --yes runs the promotion that was announced, and no other step', async () => {
+test('in recovery mode, --yes runs the promotion that was announced, and no other step', async () => {
   assert.deepEqual((await recover('held', [])).changes, ['PromoteServer']);
   const { stderr, changes } = await recover('held', ['CheckpointFailing']);
   assert.match(stderr, /another step needs your decision/);

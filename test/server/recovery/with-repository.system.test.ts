@@ -38,7 +38,7 @@ async function succeeds(...args: string[]): Promise<string> {
   return stdout;
 }
 
-test('a restart of PostgreSQL restarts no front, and leaves no gap', async () => {
+test('a restart of PostgreSQL restarts no API process, and leaves no gap', async () => {
   await ledger.round(kms);
   await site.primary().stop('immediate');
   await site.primary().start();
@@ -108,7 +108,7 @@ test('a failover that loses only events needs no operator, even if the repositor
   const points = () => readdirSync(join(site.repository, 'points')).length;
   const standby = await site.crashLosingOnlyEvents(async () => {
     await kms.listKeys({});
-    // The first of these points may have been cut before the call.
+    // The first of these recovery points may have been taken before the call.
     for (const _ of [1, 2]) {
       const before = points();
       await until('a point is written', () => kms.listKeys({}).then(() => points() > before));
@@ -130,7 +130,7 @@ test('a failover that loses only events needs no operator, even if the repositor
   await succeeds('backup', 'restore', site.repository, '--data', join(site.folder, 'restored-again'));
 });
 
-test('a copy that is started by mistake is held, and the original continues its repository', async () => {
+test('a copy that is started by mistake enters recovery mode, and the original continues its repository', async () => {
   const logged = first.logged().length;
   const database = await site.laggingStandby();
   await site.promote(database);
@@ -143,7 +143,7 @@ test('a copy that is started by mistake is held, and the original continues its 
   assert.doesNotMatch(first.logged().slice(logged), /behind its backup repository/);
 });
 
-test('points of a writer that no running node has seen are applied only by lockholm recover', async () => {
+test('recovery points of a writer that no running node has seen are applied only by lockholm recover', async () => {
   const standby = await site.laggingStandby();
   for (const _ of [1, 2]) await ledger.round(kms);
   signalApiProcess('SIGSTOP');
@@ -174,7 +174,7 @@ test('with custodians, a node that is given the repository of a drill does not h
   await kms.createKey({});
 });
 
-test('with custodians, nodes that were replaced stay held when --backup is removed', async () => {
+test('with custodians, nodes that were replaced stay in recovery mode when --backup is removed', async () => {
   for (const node of [second, first]) await node.stop();
   const data = join(site.folder, 'successor');
   const backup = ['--backup', site.repository];

@@ -213,7 +213,7 @@ test('a theft also ends the access keys that a suspended account got after the r
   await check('new');
 });
 
-test('a damaged root access key blocks a resume, but not the recovery that gives up its row', async (t) => {
+test('a damaged root access key blocks a resume, but not the recovery that marks its row as lost', async (t) => {
   const { store, rows, plan, recordTheft } = await suspendedAccount(t, 4, {
     isRecovery: true,
     newestPoint: 'hash',

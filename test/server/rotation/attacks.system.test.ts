@@ -45,7 +45,7 @@ const refusesToStart = (site: Site) =>
     /has replaced/,
   );
 
-test('a replaced server stops, although its successor has rotated the seal, but not for a forged point', async (t) => {
+test('a replaced server stops, although its successor has rotated the seal, but not for a forged recovery point', async (t) => {
   await using site = await startSite();
   await site.saved();
   await site.server().stop();

@@ -149,7 +149,7 @@ test('the state is sent only to a slow engine that lacks it', async (t) => {
   assert.equal(calls.callCount(), 1);
 });
 
-test('only an unknown domain key makes a front reload the state', async () => {
+test('only an unknown domain key makes an API process reload the state', async () => {
   const { engine } = await load();
   const { call } = reloadingEngine(engine, fail);
   await assert.rejects(call('random', { length: 0 }), { code: 'refused' });
@@ -161,7 +161,7 @@ async function newSecret(engine: Engine) {
   return { token: token.toBase64() };
 }
 
-test('a token is not stored once another front has replaced its domain key, even on a retry', async () => {
+test('a token is not stored once another API process has replaced its domain key, even on a retry', async () => {
   const { rows, engine } = await start();
   const change = secretTable.insert('late', await newSecret(engine));
   await (await start()).domain.rotate();

@@ -287,7 +287,7 @@ describe('the domain state of a server', () => {
     await createKey(node);
   });
 
-  it('adopts and journals a state that another front stored', async () => {
+  it('adopts and journals a state that another API process stored', async () => {
     const node = await start();
     assert.equal(await node.domain.refresh(), false);
     const { blob, epoch } = await engines.engine.call('rotateDomainKey', { minimumEpoch: 0 });
@@ -297,7 +297,7 @@ describe('the domain state of a server', () => {
     assert.deepEqual((await stateEvents(node)).at(-1), { epoch: 2, reason: 'found' });
   });
 
-  it('does not lose a rotation to another front: the second proposal is refused', async () => {
+  it('does not lose a rotation to another API process: the second proposal is refused', async () => {
     const node = await start();
     const { blob, epoch } = await engines.engine.call('rotateDomainKey', { minimumEpoch: 0 });
     await node.store.commit({ put: [encodeState({ blob: Buffer.from(blob), epoch }, 2)] });

@@ -141,7 +141,7 @@ test('an old copy opens nothing that is created after a rotation, and forges no 
   );
 });
 
-test('the repository continues, and each point opens with the seal of its time', async () => {
+test('the repository continues, and each recovery point opens with the seal of its time', async () => {
   await site.saved();
   assert.equal((await site.status()).Problem, undefined);
   // The snapshot of the new seal names the log files of the old one, and adds only later entries.
@@ -193,7 +193,7 @@ test('a restore refuses the seal of another server, and a new server refuses the
   assert.ok(!existsSync(path('typo')));
 });
 
-test('a lone snapshot takes no name of the seal or of the repository', async () => {
+test('an on-demand backup takes no name of the seal or of the repository', async () => {
   await assert.rejects(site.operator('CreateBackup', { Path: path('seal.generation-2') }), /beside the seal/);
   await assert.rejects(site.operator('CreateBackup', { Path: path('repo/next') }), /is in the backup/);
 });

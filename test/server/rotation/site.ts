@@ -1,4 +1,4 @@
-/** A store and a journal, for fronts whose engines run in the test's own process. */
+/** A store and a journal, for API processes whose engines run in the test's own process. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -51,7 +51,7 @@ export async function openSite() {
     region: parseRegion('us-east-1') ?? assert.fail(),
     log: () => undefined,
   };
-  /** Returns a front that has loaded the domain state. */
+  /** Returns an API process that has loaded the domain state. */
   async function load(given: Partial<DomainParts> = {}) {
     const { engine = localEngine() } = given;
     const domain = new Domain({ ...parts, ...given, engine });

@@ -208,7 +208,7 @@ test('an unreadable copy of the seal counts as a key in clear', () => {
   assert.equal(seal.describe().Copies?.[0]?.Slots[0]?.Kind, 'file');
 });
 
-test('the front reports the advice of the supervisor as SealException', async () => {
+test('the API process reports the advice of the supervisor as SealException', async () => {
   const client: SealClient = new SealClient((id) =>
     queueMicrotask(() => client.answered(id, { problem: 'Wait.' })),
   );
@@ -245,7 +245,7 @@ test('a restore from before a rotation names the earlier seal', async () => {
   await assert.rejects(check(path), /seal.generation-1 does: name it with --seal/);
 });
 
-test('a restore judges a closed seal by its generation', async () => {
+test('a restore evaluates a closed seal by its generation', async () => {
   await keepOnlyQuorum();
   const check = backUp();
   assert.equal(await check(path), 'closed');

@@ -106,7 +106,7 @@ const ofRow: DoubleHit = {
   },
 };
 
-/** Giving up a part of the audit log begins a new one, so the server's file is put back instead. */
+/** Marking a part of the audit log as lost begins a new one, so the server's file is put back instead. */
 function hitFile(site: Site, file: string, bytes: Buffer, random: Random) {
   const intact = readFileSync(site.path(`data/${file}`));
   flipCopies(site.path('data'), bytes, random, RegExp(`^${file}$`));
@@ -126,7 +126,9 @@ const ofTiles: DoubleHit = {
   },
 };
 
-/** The points that had the oldest block have been pruned, so only a log file of the backup has it. */
+/**
+ * The recovery points that had the oldest block have been pruned, so only a log file of the backup has it.
+ */
 const ofLog: DoubleHit = {
   kind: 'both: log',
   weight: 1,

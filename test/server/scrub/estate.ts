@@ -49,7 +49,7 @@ export async function followRecover(data: string): Promise<void> {
   assert.equal(code, 0, stderr);
 }
 
-/** Opens the database of a data folder, as an intruder would. */
+/** Opens the database of a data folder, as an attacker would. */
 export const openDatabase = (data: string) =>
   new DatabaseSync(join(data, 'lockholm.db'), { timeout: 30_000 });
 
@@ -152,7 +152,9 @@ export class Estate {
     for (const requireRevoked of this.#revocations) await requireRevoked();
   }
 
-  /** The backup has each right before it is revoked, because every such call waits for a point. */
+  /**
+   * The backup has each permission before it is revoked, because every such call waits for a recovery point.
+   */
   async #grantAndRevoke(UserName: string, bucket: string): Promise<void> {
     const { call, s3, kms } = this.#client;
     const iam = async (name: string, input = {}) =>

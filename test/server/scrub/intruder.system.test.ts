@@ -1,4 +1,4 @@
-/** An intruder can write to the database, and keep the backup from getting the latest changes. */
+/** An attacker can write to the database, and keep the backup from getting the latest changes. */
 import assert from 'node:assert/strict';
 import { renameSync } from 'node:fs';
 import { after, test } from 'node:test';
@@ -34,7 +34,7 @@ const untouched: string = (await kms('CreateKey')).KeyMetadata.KeyId;
 for (const key of ['overwritten', 'untouched']) succeeded(await s3('PUT', `/files/${key}`, { body: 'old' }));
 await site.saved();
 
-test('a start mends the rows that it needs, and a read has its row mended without a command', async () => {
+test('a start repairs the rows that it needs, and a read has its row repaired without a command', async () => {
   await site.server().stop();
   for (const row of rowsIn(data)) if (['setting', 'account'].includes(row.table)) damage(row);
   for (const row of [rowOf('key', untouched), rowOf('object', 'untouched')]) damage(row);
@@ -112,7 +112,7 @@ test('damaging a row does not bring back its earlier state from a backup that la
   assert.deepEqual([status.code, /DataDamaged.*rows of the server/.test(status.stdout)], [1, true]);
 });
 
-test('the printed step gives up the rows without a good copy, and revives nothing', async () => {
+test('the printed step marks the rows without a good copy as lost, and revives nothing', async () => {
   assert.match((await recover(data, '--rows', 'other', '--yes')).stderr, /No row was accepted/);
   await followRecover(data);
   await site.use('data', undefined, TAMPERED);
@@ -127,7 +127,7 @@ test('the printed step gives up the rows without a good copy, and revives nothin
   );
 });
 
-test('a row that could not be repaired earlier is put back, and not given up, once it can be', async () => {
+test('a row that could not be repaired earlier is put back, and not marked as lost, once it can be', async () => {
   const row = rowOf('object', 'untouched');
   damage({ ...row, mac: flipped(row.mac, 100) });
   assert.equal((await scrub(data)).Damage[0]?.State, 'lost');

@@ -105,7 +105,7 @@ test('the cursor does not pass a suspect that waits for its batch', async () => 
   assert.deepEqual([batched.flatMap(({ cursor }) => cursor ?? []), batched.at(-1)], [['1'], { suspects }]);
 });
 
-test('dense damage is mended in whole batches, and large items do not outrun the budget', async () => {
+test('dense damage is repaired in whole batches, and large items do not outrun the budget', async () => {
   async function sizesOfBatches(count: number, bytes: number) {
     async function* steps() {
       for (let bundle = 0; bundle < count; bundle++)
@@ -186,7 +186,7 @@ test('an item that a read has reported counts as waiting until it has a finding'
   assert.equal(repairer.waiting, 0);
 });
 
-test('the mender tells when the last finding is gone, so that pruning can resume', async (t) => {
+test('the repairer reports when the last finding is gone, so that pruning can resume', async (t) => {
   const { records, clock } = await setUp(t);
   const suspect: Suspect = { kind: 'tiles', bundle: 0 };
   const examined = [{ name: '', repair: async () => false }];

@@ -75,7 +75,7 @@ describe('a corrupt database', folderOnly, () => {
     assert.equal(result, 'restored');
   });
 
-  test('key material that the index hides is found in the backup, and can never be given up', async () => {
+  test('key material that the index hides is found in the backup, and can never be marked as lost', async () => {
     const result = await rounds.play(hideMaterial, random, async () => {
       const data = rounds.site.path('data');
       const { Digest, Rows } = await callOperator(data, 'CheckRows', {});

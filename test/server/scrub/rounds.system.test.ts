@@ -1,4 +1,4 @@
-/** A few rounds of `npm run soak -- scrub`, one for each way in which damage is mended. */
+/** A few rounds of `npm run soak -- scrub`, one for each way in which damage is repaired. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fileNeedsOneServer } from '../../support/one-server.ts';

@@ -141,8 +141,8 @@ class Game {
   }
 
   /**
-   * One half is in a snapshot, and the other in the points after it. The log has a bundle of tiles whose
-   * entries have expired, so that only the backup can mend it.
+   * One half is in a snapshot, and the other in the recovery points after it. The log has a bundle of tiles
+   * whose entries have expired, so that only the backup can repair it.
    */
   async fill(): Promise<void> {
     await this.#site.operator('CreateCheckpoint');
@@ -253,7 +253,7 @@ class Game {
   }
 
   /**
-   * The backup has no headers of blocks, so the end of the log cannot be mended once a stop has lost them.
+   * The backup has no headers of blocks, so the end of the log cannot be repaired once a stop has lost them.
    */
   async #restoreAsAdvised({ remedy }: Hit, refusal: string | undefined): Promise<void> {
     assert.ok(remedy === 'restore' || /^(?:truncated|deleted) journal/.test(this.damage), String(refusal));
@@ -283,7 +283,9 @@ class Game {
     await rm(beside, { recursive: true });
   }
 
-  /** Blocks that no point has yet have only one copy. This makes no call, which would add another. */
+  /**
+   * Blocks that no recovery point has yet have only one copy. This makes no call, which would add another.
+   */
   async #awaitBackupOfLog(): Promise<void> {
     const sizeOfLog = (): number => {
       const [head] = findFrames(readFileSync(`${this.#data}/journal/head`));

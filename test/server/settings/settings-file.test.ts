@@ -28,7 +28,7 @@ test('another user’s ./lockholm.yaml is read only if it is named', async (t) =
   assert.equal(findSettingsFile(FILE), FILE);
 });
 
-test('a ./lockholm.yaml that a server’s front could have written is read only if it is named', async (t) => {
+test('a ./lockholm.yaml that a server’s API process could have written is read only if it is named', async (t) => {
   const folder = await temporaryFolder();
   const before = process.cwd();
   t.after(() => {

@@ -50,7 +50,7 @@ test('the program of a slot has neither its home nor its working folder in the d
   assert.equal(String(await runSlotProgram({ kind: 'command', salt: '' }, settings)).trim(), '/ /');
 });
 
-test('custody declare does not edit the file of another program that the front names', async (t) => {
+test('custody declare does not edit the file of another program that the API process names', async (t) => {
   const other = join(data, 'network.yaml');
   writeFileSync(other, 'network: {}\n');
   const apiProcess = createServer((_, reply) => reply.end(JSON.stringify({ SettingsFile: other })));
@@ -60,7 +60,7 @@ test('custody declare does not edit the file of another program that the front n
   assert.equal(readFileSync(other, 'utf8'), 'network: {}\n');
 });
 
-test('the front cannot give a running HSM another device, which would get its PIN', async (t) => {
+test('the API process cannot give a running HSM another device, which would get its PIN', async (t) => {
   const host = new Host({ data, log: () => undefined, requestSecret: () => undefined });
   const apiProcess = new HostClient({ requestPair: () => undefined });
   t.after(() => host.stop().finally(() => apiProcess.close()));

@@ -1,5 +1,5 @@
 /**
- * A hostile front tries each known way around its sandbox (docs/internals/untrusted-api-process.md).
+ * A hostile API process tries each known way around its sandbox (docs/internals/untrusted-api-process.md).
  * Every attack runs twice: against the program, and against the program without its cures, where it must
  * succeed. hostile/api-process.ts has the attacks.
  */
@@ -75,7 +75,7 @@ async function attack(cures: Cures, kind: 'server' | 'node', attacks: readonly A
   return { gained, stderr, seal, sealText, rootKey: rootKeyOf(seal) };
 }
 
-describe('a confined front', { skip: landlockAbi() === 0 && 'needs Landlock' }, () => {
+describe('a confined API process', { skip: landlockAbi() === 0 && 'needs Landlock' }, () => {
   let cured: Awaited<ReturnType<typeof attack>>;
   let uncured: typeof cured;
   before(async () => {
@@ -164,7 +164,7 @@ async function advisedExports(folder: string, cures: Cures): Promise<readonly st
   return lines;
 }
 
-/** Whether an AWS client that is set up as the server advises runs the front's program. */
+/** Whether an AWS client that is set up as the server advises runs the API process's program. */
 async function runsPlantedProgram(cures: Cures): Promise<boolean> {
   const folder = createFolder();
   const exports = await advisedExports(folder, cures);
@@ -179,6 +179,6 @@ async function runsPlantedProgram(cures: Cures): Promise<boolean> {
   return existsSync(proof);
 }
 
-test("the front cannot make the operator's AWS client run a program", async () => {
+test("the API process cannot make the operator's AWS client run a program", async () => {
   assert.deepEqual(await Promise.all([runsPlantedProgram('off'), runsPlantedProgram('on')]), [true, false]);
 });

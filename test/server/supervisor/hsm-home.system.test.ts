@@ -51,7 +51,7 @@ async function resume(prepare?: () => Promise<unknown>): Promise<string> {
   return (await user.cluster(cluster))?.Hsms?.[0]?.HsmId ?? '';
 }
 
-test('the status reports HSMs that the front can reach, and a start moves them away', async () => {
+test('the status reports HSMs that the API process can reach, and a start moves them away', async () => {
   assert.deepEqual((await status()).Sandbox?.ExposedHsms, landlockAbi() > 0 ? [path('data/hsm')] : []);
   await server.stop();
   assert.equal(await resume(), hsm);

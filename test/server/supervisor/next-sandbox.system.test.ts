@@ -1,4 +1,4 @@
-/** A hostile front cannot weaken the sandbox of its successor, and the measurement does not flatter. */
+/** A hostile API process cannot weaken the sandbox of its successor, and the measurement does not flatter. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,7 +20,7 @@ const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'lockholm-sandbox-'
 after(() => fs.rmSync(folder, { recursive: true }));
 const path = (...names: readonly string[]) => join(folder, ...names);
 
-// As in the compose file, the seal is mounted beside a file that the front reads.
+// As in the compose file, the seal is mounted beside a file that the API process reads.
 for (const name of ['secrets', 'data']) fs.mkdirSync(path(name));
 for (const name of ['seal', 'password']) fs.writeFileSync(path('secrets', name), '');
 const plan: LaunchPlan = {
@@ -49,13 +49,13 @@ async function grantedIf(t: TestContext, attempt: () => Promise<never>): Promise
 
 const withoutFolderOfSeal = [path('secrets', 'password'), path('data')];
 
-test('the folder of a seal gets no rule if the front has closed it', { skip }, async (t) => {
+test('the folder of a seal gets no rule if the API process has closed it', { skip }, async (t) => {
   // Root ignores modes, so the refusal is simulated.
   const refuse = () => Promise.reject(Object.assign(new Error('denied'), { code: 'EACCES' }));
   assert.deepEqual(await grantedIf(t, refuse), withoutFolderOfSeal);
 });
 
-test('the folder of a seal gets no rule if the front delays the search', { skip }, async (t) => {
+test('the folder of a seal gets no rule if the API process delays the search', { skip }, async (t) => {
   assert.deepEqual(await grantedIf(t, () => new Promise(() => undefined)), withoutFolderOfSeal);
 });
 
@@ -73,7 +73,7 @@ test('a SIGSYS that is sent to every launcher does not turn the sandbox off', { 
   assert.notEqual((await measure()).abi, 0);
 });
 
-test('a file counts as writable if the front can create its folder', { skip }, async () => {
+test('a file counts as writable if the API process can create its folder', { skip }, async () => {
   assert.deepEqual((await measure()).writable, plan.trusted);
 });
 

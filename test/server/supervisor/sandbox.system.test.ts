@@ -18,7 +18,7 @@ const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'lockholm-sandbox-'
 after(() => fs.rmSync(folder, { recursive: true }));
 const path = (...names: readonly string[]) => join(folder, ...names);
 
-/** Returns nothing while the front restarts. */
+/** Returns nothing while the API process restarts. */
 const statusOf = ({ data }: TestServer) =>
   callUnchecked<Status>(data, 'GetStatus', {}).catch(() => undefined);
 const apiProcessOf = ({ pid }: TestServer) => processesOf(pid, 'server/api-process/main')[0];

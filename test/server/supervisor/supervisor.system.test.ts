@@ -20,7 +20,7 @@ beforeEach(() => {
 });
 afterEach(async () => {
   if (supervisor?.kill('SIGKILL')) await once(supervisor, 'exit');
-  // The front outlives its supervisor by a moment, and may still write a file.
+  // The API process outlives its supervisor by a moment, and may still write a file.
   rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 });
 
@@ -74,7 +74,7 @@ const allGone = (of: Record<Name, number>): Promise<true> =>
   until('the end of every child', () => (names.some((name) => alive(of[name])) ? undefined : true));
 const exitOf = async (child: ChildProcess): Promise<unknown> => (await once(child, 'exit'))[0];
 
-test('front and engines are connected, and each one that ends is restarted and reconnected', async () => {
+test('the API process and the engines are connected, and each one that ends is restarted and reconnected', async () => {
   start();
   assert.match(await served(), /^[0-9a-f]{32}$/);
   for (const name of [...names, ...names]) {
@@ -88,7 +88,7 @@ test('front and engines are connected, and each one that ends is restarted and r
 });
 
 for (const stopped of [['fast'], ['slow'], ['fast', 'slow']] as const) {
-  test(`${stopped.join(' and ')} that do not answer are reported to the front and restarted`, {
+  test(`${stopped.join(' and ')} that do not answer are reported to the API process and restarted`, {
     skip: process.platform !== 'linux' && 'needs /proc',
   }, async () => {
     start();
@@ -104,7 +104,7 @@ for (const stopped of [['fast'], ['slow'], ['fast', 'slow']] as const) {
   });
 }
 
-test('a front that does not answer is restarted, and the engines continue to run', {
+test('an API process that does not answer is restarted, and the engines continue to run', {
   skip: process.platform !== 'linux' && 'needs /proc',
 }, async () => {
   start();
@@ -118,7 +118,7 @@ test('a front that does not answer is restarted, and the engines continue to run
 });
 
 for (const signal of ['SIGTERM', 'SIGINT'] as const) {
-  test(`${signal} lets the front answer what it accepted, then ends every child and exits with 0`, async () => {
+  test(`${signal} lets the API process answer what it accepted, then ends every child and exits with 0`, async () => {
     const running = start();
     await served();
     const children = await pids();
@@ -155,7 +155,7 @@ test('no child opens a debugger when it is sent SIGUSR1', {
   assert.deepEqual(caught, []);
 });
 
-test('a front that does not drain in time is killed', async () => {
+test('an API process that does not drain in time is killed', async () => {
   const running = start('stubborn', 100);
   await served();
   const children = await pids();
@@ -165,7 +165,7 @@ test('a front that does not drain in time is killed', async () => {
   await allGone(children);
 });
 
-test('a second signal does not wait for the front', async () => {
+test('a second signal does not wait for the API process', async () => {
   const running = start('stubborn', 60_000);
   await served();
   running.kill('SIGTERM');
@@ -182,7 +182,7 @@ test('every child ends after a kill of the supervisor', async () => {
   await allGone(children);
 });
 
-test('a front that refuses to start ends the server with exit code 1', async () => {
+test('an API process that refuses to start ends the server with exit code 1', async () => {
   assert.equal(await exitOf(start('fatal')), 1);
 });
 

@@ -1,6 +1,6 @@
 /**
- * The server, the front and the engines are killed in turn under load, and nothing that was acknowledged is
- * lost. LOCKHOLM_CHAOS sets the number of kills, such as 1000 for a long run.
+ * The server, the API process and the engines are killed in turn under load, and nothing that was
+ * acknowledged is lost. LOCKHOLM_CHAOS sets the number of kills, such as 1000 for a long run.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

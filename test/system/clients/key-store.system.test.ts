@@ -43,7 +43,7 @@ let cluster = '';
 let hsms: readonly string[] = [];
 let store = '';
 
-/** The port of the first front, which later ones are to have too. */
+/** The port of the first API process, which later ones are to have too. */
 let listen = '127.0.0.1:0';
 
 const start = async () => {
@@ -129,12 +129,12 @@ test('the SDK for JavaScript reconnects a store with a new password and uses its
   assert.equal(shown.KeyMetadata?.KeyState, 'Enabled');
 });
 
-test('a store is reconnected after the front is killed', async () => {
+test('a store is reconnected after the API process is killed', async () => {
   killProcesses(server.pid, API_PROCESS);
   await waitFor('the next front', decryptsNow);
 });
 
-test('killing the front at any point of a connect or disconnect loses nothing', async () => {
+test('killing the API process at any point of a connect or disconnect loses nothing', async () => {
   for (const [n, pause] of [0, 40, 120].entries()) {
     if ((await show()).ConnectionState === 'CONNECTED')
       await kms.send(new DisconnectCustomKeyStoreCommand({ CustomKeyStoreId: store }));

@@ -172,7 +172,7 @@ for (const [install = '', serve = ''] of installs.map((block) => block.split('\n
         credentialsFile: join(home, 'data', 'credentials'),
         configFile: join(home, 'data', 'config'),
       });
-      // A certificate request needs every kind of process: front, engines, HSM host and HSM.
+      // A certificate request needs every kind of process: API process, engines, HSM host and HSM.
       await tenant.withCsr().finally(() => tenant.close());
     } finally {
       server.kill();

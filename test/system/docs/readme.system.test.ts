@@ -112,7 +112,7 @@ for (const [feature = '', example = ''] of tableRows('README.md', 'Feature')) {
       await run(`${prepare}\n${commands}`);
     });
   if (commands.includes('key create payroll'))
-    test('a rehearsal that misses the new key prints the command that backs it up', async () => {
+    test('a restore drill that misses the new key prints the command that backs it up', async () => {
       const rehearse = 'lockholm key-store drill vault --from data/hsm-backups';
       const output = await run(rehearse, 1);
       const [backUp] = /lockholm hsm backup.*/.exec(output) ?? assert.fail(output);

@@ -33,7 +33,7 @@ export const killNode = underLoad<Site>(async (site, load) => {
   await node.start();
 });
 
-/** The supervisor is frozen too, or it would restart the front. */
+/** The supervisor is frozen too, or it would restart the API process. */
 export const freezeLeader = underLoad<Site>(async (site, load) => {
   const node = await site.leader();
   const signal = (name: NodeJS.Signals) => {

@@ -1,6 +1,6 @@
 /**
- * Preloaded into the supervisor. The front's clock starts 36 hours ahead, and gains four hours a second after
- * a SIGUSR2.
+ * Preloaded into the supervisor. The API process's clock starts 36 hours ahead, and gains four hours a second
+ * after a SIGUSR2.
  */
 import { preloadIntoApiProcess } from '../../support/preload.ts';
 

@@ -1,6 +1,6 @@
 /**
  * One company's story. It asks about its AWS account, sets up a server, signs in and migrates. Then a
- * colleague leaves, a disk flips bits, a bucket is deleted, and an intruder wipes server and backup.
+ * colleague leaves, a disk flips bits, a bucket is deleted, and an attacker wipes server and backup.
  *
  * All that the company types is from a guide or a printed step, with its own names filled in.
  * Each part reports the number of those commands. The parts run in their order.

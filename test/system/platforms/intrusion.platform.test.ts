@@ -29,7 +29,7 @@ async function startServer(): Promise<Machine> {
 }
 
 let server = await startServer();
-/** This machine pulls. It also keeps the originals of the objects, and plays the intruder's own machine. */
+/** This machine pulls. It also keeps the originals of the objects, and plays the attacker's own machine. */
 const vault = await network.startMachine('vault');
 await vault.install();
 await vault.mount(network.createDisk(), '/mnt/copies');

@@ -91,7 +91,7 @@ function testLifeCycle(row: Row): void {
     assert.deepEqual(names, ['lockholm.yaml', ...(seal === 'with-copy' ? ['seal'] : [])]);
   });
 
-  test('it is lost, given up and replaced', async () => {
+  test('it fails, and is marked as lost and replaced', async () => {
     const { machine, flag } = ownerOf(row);
     await site.write();
     await host.machine.destroy();

@@ -1,6 +1,6 @@
 /**
- * Runs docs/deployment/multi-tenancy.md, and the checks of production.md, from the package, on a machine with
- * systemd and separate disks. The tenant has a second machine. The tests run in their order.
+ * Runs docs/deployment/multi-tenancy.md, and the checks of production-setup.md, from the package, on a
+ * machine with systemd and separate disks. The tenant has a second machine. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -79,7 +79,7 @@ test('the timer starts with the server, and its checks pass as the user of the s
     systemctl start lockholm-check || { journalctl --unit lockholm-check >&2; false; }`);
 });
 
-test('a finding can be accepted, and stays until the running server has the mended setting', async () => {
+test('a finding can be accepted, and stays until the running server has the corrected setting', async () => {
   assert.match(await server.run(accept), /"Clean": true.*"Level": "accepted"/s);
   await server.run('lockholm admin set anonymous-requests=0');
   assert.deepEqual(await problems(), ['anonymous']);

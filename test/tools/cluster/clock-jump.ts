@@ -1,6 +1,6 @@
 /**
- * Preloaded into the supervisor. Each SIGUSR2 then moves the front's clock: two days ahead, right, two days
- * behind, right.
+ * Preloaded into the supervisor. Each SIGUSR2 then moves the API process's clock: two days ahead, right, two
+ * days behind, right.
  */
 import { preloadIntoApiProcess } from '../../support/preload.ts';
 

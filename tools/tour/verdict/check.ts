@@ -48,8 +48,8 @@ export function resultOf(arrangement: Arrangement, attempts: readonly Attempt[],
 }
 
 /**
- * Returns a contradiction for each answer about the real key that differs from the comparison, which supposes
- * one.
+ * Returns a contradiction for each answer about the real key that differs from the comparison, which
+ * simulates one.
  */
 export function levelContradictions(
   { way, subject }: Arrangement,

@@ -1,4 +1,4 @@
-/** Registers `lockholm account` and its subcommands, which are in ./. */
+/** Registers `lockholm account` and its subcommands, which are in this directory. */
 import type { Command } from 'commander';
 import { registerAnnounceRecipient } from './announce-recipient.ts';
 import { registerCreate } from './create.ts';

@@ -1,5 +1,5 @@
 /**
- * Registers `lockholm backup` and its subcommands, which are in ./. See
+ * Registers `lockholm backup` and its subcommands, which are in this directory. See
  * docs/operations/backup-and-restore.md.
  */
 import type { Command } from 'commander';

@@ -1,6 +1,6 @@
 /**
  * `lockholm doctor`: checks that a server, a host or an off-site backup machine is ready for production. This
- * file selects the checks, runs them and prints the findings. The checks are in ./.
+ * file selects the checks, runs them and prints the findings. The checks are in this directory.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

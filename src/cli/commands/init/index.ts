@@ -1,7 +1,7 @@
 /**
  * Defines the options of `lockholm init`, and selects what it does: set up a new server, add a cluster node,
  * add SSO, set up a key, HSM or volume host, or restore a lost or compromised machine. The work is done in
- * ./, whose README has an overview.
+ * this directory, whose README has an overview.
  */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';

@@ -57,7 +57,7 @@ import { draftRestore, planRestore, type RestorePlan } from './restore-plan.ts';
 
 export interface RestoreOptions {
   readonly isDryRun: boolean;
-  /** Milliseconds since the epoch. Default: the newest point. */
+  /** Milliseconds since the epoch. Default: the newest recovery point. */
   readonly at: number | undefined;
   /** The path of an off-site backup. It is restored instead of the server's repository, and is only read. */
   readonly copy: string | undefined;

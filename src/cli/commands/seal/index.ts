@@ -1,6 +1,6 @@
 /**
- * Registers `lockholm seal` and most of its subcommands, which are in ./. The seal is the file that
- * protects the server's root key. Each of its slots is one method of unsealing it.
+ * Registers `lockholm seal` and most of its subcommands, which are in this directory. The seal is the file
+ * that protects the server's root key. Each of its slots is one method of unsealing it.
  */
 import type { Command } from 'commander';
 import { registerAdd } from './add.ts';

@@ -47,7 +47,7 @@ const guardrail = {
 
 export const priceNote = `Prices are AWS's list prices for us-east-1 of ${prices.key.read}, without requests. The price of an HSM comes from secondary sources. Check the current prices before you decide.`;
 
-/** Returns the remedies that at least one of the partitions offers. */
+/** Returns the remediations that at least one of the partitions offers. */
 export const remedies = (partitions: readonly string[]): readonly AwsRemediation[] =>
   allRemediations().filter(({ store }) => !store || partitions.some((each) => offersKeyStore(each, store)));
 

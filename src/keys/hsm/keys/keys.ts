@@ -186,8 +186,8 @@ export class Keys {
   }
 
   /**
-   * Returns one page of the stored keys for which `wasOutside` is true, in handle order, starting after
-   * `after`.
+   * Returns one page of the stored keys for which `mayBeKnownOutside` is true, in handle order, starting
+   * after `after`.
    */
   fromOutside(after: string) {
     return [...this.#hsm.vault.entries('key')]

@@ -79,8 +79,8 @@ export type Finding =
 
 export interface BackupCopies extends GoodCopies {
   /**
-   * Yields the names of missing archives, and of the missing copies that the newest point needs. It reads
-   * only listings and the indexes since the last snapshot.
+   * Yields the names of missing archives, and of the missing copies that the newest recovery point needs. It
+   * reads only listings and the indexes since the last snapshot.
    */
   findMissing(pace: ReadThrottle): AsyncGenerator<string>;
   /** Reads the files after `cursor`, each once. An empty cursor is the beginning. */
@@ -93,7 +93,7 @@ export interface BackupCopies extends GoodCopies {
    * @throws BackupError `unavailable` unless this process writes the repository.
    */
   repair(names: readonly string[]): Promise<readonly RepairedFile[]>;
-  /** Calls `listener` for what the writer in this process finds, and for each file that `mend` handles. */
+  /** Calls `listener` for what the writer in this process finds, and for each file that `repair` handles. */
   onFinding(listener: (finding: Finding) => void): void;
   /**
    * The reason why damage prevents the pruning of old recovery points, if it does. Deleted keys stay in the
@@ -106,8 +106,9 @@ export interface BackupCopies extends GoodCopies {
    */
   readonly awaitsRetry: boolean;
   /**
-   * Set if the newest point depends on a snapshot of a damaged database, and earlier points do not. It is the
-   * latest time that selects one of those earlier points for a restore, in milliseconds since the epoch.
+   * Set if the newest recovery point depends on a snapshot of a damaged database, and earlier points do not.
+   * It is the latest time that selects one of those earlier points for a restore, in milliseconds since the
+   * epoch.
    */
   readonly lastGoodTime: number | undefined;
 }

@@ -94,7 +94,10 @@ export async function* framesOfFile(from: Repository, file: LogFile): AsyncGener
   yield* readLogFrames(chunks());
 }
 
-/** Yields the frames of the intact points, from the one that has the entry `index` on. There can be gaps. */
+/**
+ * Yields the frames of the intact recovery points, from the one that has the entry `index` on. There can be
+ * gaps.
+ */
 export async function* framesOfPoints(
   from: Repository,
   index: number,
@@ -110,7 +113,7 @@ export async function* framesOfPoints(
   }
 }
 
-/** Returns how many of the points certainly end before the entry `index`. */
+/** Returns how many of the recovery points certainly end before the entry `index`. */
 async function countPointsBefore(repository: Repository, names: readonly string[], index: number) {
   let low = 0;
   for (let high = names.length; low < high; ) {

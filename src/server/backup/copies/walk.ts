@@ -80,8 +80,8 @@ async function hasWrongIdentity(repository: Repository): Promise<boolean> {
 }
 
 /**
- * Returns the number of the first point that the current seal can decrypt. In a bucket, the files of an
- * earlier seal cannot be read. The first point of each seal has a snapshot.
+ * Returns the number of the first recovery point that the current seal can decrypt. In a bucket, the files of
+ * an earlier seal cannot be read. The first point of each seal has a snapshot.
  */
 async function firstReadable(repository: Repository): Promise<number> {
   let first = Number.POSITIVE_INFINITY;
@@ -142,8 +142,8 @@ async function* absentArchives(repository: Repository, head: RecoveryPoint): Asy
 }
 
 /**
- * Yields the content indexes that were written before the point `head`, and are gone. An archive of ranges
- * proves that its index existed, unless the archive is left over from a failed attempt.
+ * Yields the content indexes that were written before the recovery point `head`, and are gone. An archive of
+ * ranges proves that its index existed, unless the archive is left over from a failed attempt.
  */
 export async function* findAbsentIndexes(
   repository: Repository,
@@ -161,7 +161,8 @@ export async function* findAbsentIndexes(
 }
 
 /**
- * Yields the copies that a snapshot and the later points need. An index that is pruned meanwhile ends early.
+ * Yields the copies that a snapshot and the later recovery points need. An index that is pruned meanwhile
+ * ends early.
  */
 async function* copiesSince(repository: Repository, snapshot: string): AsyncGenerator<string> {
   const opened = await openArchive<RecoveryPoint>(repository, snapshot).catch(ignoreDamage);

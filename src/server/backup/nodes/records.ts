@@ -46,9 +46,9 @@ export interface HandOverRecord {
   readonly paused: readonly string[];
   /** Describes the work that is left, or why the hand-over has failed. */
   readonly detail: string;
-  /** Each line names something that the last point lacks. */
+  /** Each line names something that the last recovery point lacks. */
   readonly losses: readonly string[];
-  /** The time of the last point. */
+  /** The time of the last recovery point. */
   readonly time?: number;
 }
 

@@ -108,9 +108,9 @@ export const promoteServer = (parts: BackupParts) =>
   });
 
 /**
- * Retries until the first point is written, or the time runs out. The limit is long while the point waits for
- * starting HSMs or for a leader. After a failure of the repository it is short, and only gives the backup
- * time to notice a repair.
+ * Retries until the first recovery point is written, or the time runs out. The limit is long while the point
+ * waits for starting HSMs or for a leader. After a failure of the repository it is short, and only gives the
+ * backup time to notice a repair.
  */
 async function saveFirstPoint(backup: Backup): Promise<boolean> {
   for (const began = performance.now(); ; await delay(RETRY_MS)) {

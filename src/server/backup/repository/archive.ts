@@ -91,7 +91,7 @@ export class ArchiveWriter {
 
   /**
    * Appends the summary, and publishes the archive under its name. Resolves when the archive is durable.
-   * Rejects if the name is taken. Only a point has an outline.
+   * Rejects if the name is taken. Only a recovery point has an outline.
    */
   async publish<Summary extends object>(
     facts: Summary,
@@ -162,8 +162,8 @@ export async function openArchive<Summary>(repository: Repository, name: string)
 }
 
 /**
- * Returns the outline of a point that is encrypted for another seal, and undefined for any other point. The
- * result has an empty MAC, and names no files.
+ * Returns the outline of a recovery point that is encrypted for another seal, and undefined for any other
+ * point. The result has an empty MAC, and names no files.
  */
 export async function openOutline(
   repository: Repository,

@@ -9,11 +9,17 @@ import type { RecoveryPoint } from './recovery-point.ts';
 import { firstRetained, listNumbered, pointNumberOf, type Repository } from './repository.ts';
 
 export interface NewestPoint {
-  /** The newest point whose summary can be read, or if there is none, such a snapshot. No MAC is checked. */
+  /**
+   * The newest recovery point whose summary can be read, or if there is none, such a snapshot. No MAC is
+   * checked.
+   */
   readonly head: Archive<RecoveryPoint> | undefined;
-  /** The names of the points after it, newest first. They may contain anything, a revocation included. */
+  /**
+   * The names of the recovery points after it, newest first. They may contain anything, a revocation
+   * included.
+   */
   readonly damaged: readonly string[];
-  /** Whether the repository has never had a point. */
+  /** Whether the repository has never had a recovery point. */
   readonly isNew: boolean;
 }
 

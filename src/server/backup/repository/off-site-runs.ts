@@ -45,7 +45,7 @@ export async function openCopyOfBucket(folder: string): Promise<ObjectStore | un
   const repository = folderRepository(folder);
   // The reader of a plain repository reports a folder that cannot be listed.
   const points = await listNumbered(repository, 'points').catch(() => []);
-  // One damaged point must not hide the format.
+  // One damaged recovery point must not hide the format.
   for (const name of points.slice(-3)) {
     if (!(await repository.size(name).catch(ignoreDamage))) continue;
     const start = await repository.read(name, 0, MAGIC.length).catch(ignoreMissing);

@@ -11,7 +11,7 @@ import type { RotationProofs } from '../../rotation/rotation-record.ts';
 import type { StaleCluster, StoredImage } from '../../services/cloudhsm/index.ts';
 import { BackupError } from '../errors.ts';
 
-/** The part of the journal that a point has. */
+/** The part of the journal that a recovery point has. */
 interface JournalExtent {
   readonly first: number;
   readonly size: number;
@@ -26,7 +26,7 @@ export type BytesByAccount = Readonly<Record<string, number>>;
  * overwritten or deleted afterwards.
  */
 export interface SkippedContent {
-  /** The time of the first point that lacks some of it, in milliseconds since the epoch. */
+  /** The time of the first recovery point that lacks some of it, in milliseconds since the epoch. */
   readonly since: number;
   readonly bytes: BytesByAccount;
 }
@@ -38,16 +38,18 @@ export function skippedContentText({ since, bytes }: SkippedContent): string {
   return `content that found no space since ${isoTime(since)}: ${amounts.join(', ')}`;
 }
 
-/** The summary of a point or a snapshot. */
+/** The summary of a recovery point or a snapshot. */
 export interface RecoveryPoint {
   readonly number: number;
-  /** Identifies the instant at which the data was read. A point and its snapshot have the same id. */
+  /**
+   * Identifies the instant at which the data was read. A recovery point and its snapshot have the same id.
+   */
   readonly id: string;
   /** Milliseconds since the epoch. */
   readonly time: number;
-  /** The hash of the previous point's summary; empty in the first. */
+  /** The hash of the previous recovery point's summary; empty in the first. */
   readonly previous: string;
-  /** If false, the point has no records and needs its snapshot. */
+  /** If false, the recovery point has no records and needs its snapshot. */
   readonly hasChanges: boolean;
   /** Whether `backup create` wrote it. */
   readonly isLone: boolean;
@@ -62,11 +64,13 @@ export interface RecoveryPoint {
   readonly timeline: string;
   readonly schema: number;
   readonly position: string;
-  /** The generation of the seal that can decrypt the point. It is absent before the first rotation. */
+  /**
+   * The generation of the seal that can decrypt the recovery point. It is absent before the first rotation.
+   */
   readonly seal?: number;
   /**
-   * A server with an earlier generation of the seal cannot verify this point. These proofs let such a server
-   * detect that it was replaced.
+   * A server with an earlier generation of the seal cannot verify this recovery point. These proofs let such
+   * a server detect that it was replaced.
    */
   readonly rotations?: RotationProofs;
   readonly domainKeys: readonly number[];
@@ -78,13 +82,13 @@ export interface RecoveryPoint {
   readonly staleClusters: readonly StaleCluster[];
   /** The name of the content index; null if no row names a file. */
   readonly content: string | null;
-  /** The points and snapshots whose content was still being copied. */
+  /** The recovery points and snapshots whose content was still being copied. */
   readonly pending: readonly string[];
   /** Set if content was skipped for lack of space since the last complete snapshot. */
   readonly shortfall?: SkippedContent;
   /**
-   * Set on the last point of a hand-over, if it lacks nothing. The server must write another point before it
-   * serves again.
+   * Set on the last recovery point of a hand-over, if it lacks nothing. The server must write another point
+   * before it serves again.
    */
   readonly isFinal?: true;
   /**
@@ -102,10 +106,15 @@ export const snapshotWarnings = ({ isVerified, time }: RecoveryPoint): readonly 
     ? [`the snapshot of ${isoTime(time)} was taken from a damaged database, and may lack keys and objects`]
     : [];
 
-/** A running server writes a point every minute. After this time, pending content is no longer expected. */
+/**
+ * A running server writes a recovery point every minute. After this time, pending content is no longer
+ * expected.
+ */
 export const ABANDONED_MS = 120_000;
 
-/** Adds the pending and the skipped content to a summary. A point that lacks anything is not final. */
+/**
+ * Adds the pending and the skipped content to a summary. A recovery point that lacks anything is not final.
+ */
 export function withPending(
   { isFinal, ...point }: RecoveryPoint,
   pending: ReadonlySet<string>,
@@ -121,8 +130,8 @@ export function withPending(
 }
 
 /**
- * The part of a point that is readable without the seal. It is enough to write the next point, and has no
- * names of accounts, keys or objects.
+ * The part of a recovery point that is readable without the seal. It is enough to write the next point, and
+ * has no names of accounts, keys or objects.
  */
 export type Outline = Pick<
   RecoveryPoint,
@@ -175,7 +184,9 @@ export const needsOtherSeal = (
     ].join('; '),
   );
 
-/** The summary of a content index, the archive that lists the content which was copied for a point. */
+/**
+ * The summary of a content index, the archive that lists the content which was copied for a recovery point.
+ */
 export interface ContentSummary {
   /** The number of rows, files and ranges that the server no longer had, or that were damaged. */
   readonly lost: number;

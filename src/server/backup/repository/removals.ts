@@ -48,7 +48,10 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
   removeUploads(): Promise<void>;
   /** Removes a file whose name is never used again: an upload, an archive or the copy of an object. */
   removeUnique(name: string): Promise<void>;
-  /** Removes earlier end markers. Point `number` MUST exist, so that later writers use higher numbers. */
+  /**
+   * Removes earlier end markers. Recovery point `number` MUST exist, so that later writers use higher
+   * numbers.
+   */
   removeEndsBefore(number: number): Promise<void>;
   /**
    * Removes earlier recovery points. Unless the repository refuses the write, the start marker of `kept` MUST
@@ -65,8 +68,8 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
 
 interface RemovalChecks {
   /**
-   * MUST reject if another writer has added a point. Confirming the leader's term is not enough, because a
-   * promoted server has another database.
+   * MUST reject if another writer has added a recovery point. Confirming the leader's term is not enough,
+   * because a promoted server has another database.
    */
   readonly requireSoleWriter: () => Promise<void>;
   readonly isNeeded?: (name: string) => boolean;
@@ -170,7 +173,8 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
       // Files with the same number but another id come from failed attempts before the snapshot.
       const isKept = (name: string) =>
         pointNumberOf(name) > number || name.includes(id) || kept.includes(name);
-      // The newest go first, so that the remaining points can be restored even without the start marker.
+      // The newest go first, so that the remaining recovery points can be restored even without the start
+      // marker.
       for (const folder of ['points', 'snapshots', 'content', 'ranges', 'clusters', 'thinned', 'start'])
         for (const name of (await listNumbered(access, folder)).toReversed())
           if (!isKept(name)) await remove(name).then(afterEach);

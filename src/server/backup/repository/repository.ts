@@ -78,8 +78,8 @@ export const thinnedName = (number: number): string => `thinned/${digits(number)
 export const startName = (number: number): string => `start/${digits(number)}`;
 
 /**
- * Returns the name of a file that belongs to a point. It includes a unique id, because a failed attempt may
- * have left files with the same number.
+ * Returns the name of a file that belongs to a recovery point. It includes a unique id, because a failed
+ * attempt may have left files with the same number.
  */
 export const numberedName = (folder: string, number: number, id: string): string =>
   `${folder}/${digits(number)}-${id}`;
@@ -90,7 +90,7 @@ export const snapshotName = ({ number, id }: Pick<RecoveryPoint, 'number' | 'id'
 /** Returns the name of the archive with the ranges that belong to a content index. */
 export const rangesName = (index: string): string => index.replace('content/', 'ranges/');
 
-/** Returns the number of the point that a file belongs to. */
+/** Returns the number of the recovery point that a file belongs to. */
 export const pointNumberOf = (name: string): number => Number.parseInt(basename(name), 10);
 
 /** Lists the numbered files of a folder, and ignores files of other programs. */
@@ -137,13 +137,16 @@ export const copyName = (path: string): string =>
 /** Whether a copy is that of an object, whose name is random and so is never reused. */
 export const isObjectCopy = (name: string): boolean => name.startsWith('objects+', 'files/00/'.length);
 
-/** Returns the number of the oldest retained point. Files of earlier points are left over from pruning. */
+/**
+ * Returns the number of the oldest retained recovery point. Files of earlier points are left over from
+ * pruning.
+ */
 export const firstRetained = async (repository: Listing): Promise<number> =>
   pointNumberOf((await listNumbered(repository, 'start')).at(-1) ?? startName(1));
 
 /**
- * Lists the retained points, oldest first. The newest one that was written is listed even if its file is
- * missing.
+ * Lists the retained recovery points, oldest first. The newest one that was written is listed even if its
+ * file is missing.
  */
 export async function listRecoveryPoints(repository: Listing, first: number): Promise<readonly string[]> {
   const ends = (await listNumbered(repository, 'end')).map((name) => pointName(pointNumberOf(name)));
@@ -172,7 +175,7 @@ export async function requireRepository(repository: Pick<Repository, 'size' | 'l
   if ((await listNumbered(repository, 'points')).length === 0) throw noRepository();
 }
 
-/** Returns a message if the identity file is missing or damaged. `id` comes from a point. */
+/** Returns a message if the identity file is missing or damaged. `id` comes from a recovery point. */
 export async function findIdentityDamage(repository: Repository, id: string): Promise<string | undefined> {
   if ((await repository.size(IDENTITY_FILE)) === undefined) {
     await requireRepository(repository);

@@ -59,7 +59,7 @@ export async function saveLaterCalls(
     if (!(error instanceof BackupError && error.code === 'seal')) throw error;
   });
   if (!plan || plan.damage.length > 0 || plan.target.summary.journal.first > point.journal.size) return [];
-  // The seal of the restored point cannot authenticate the points after a rotation.
+  // The seal of the restored recovery point cannot authenticate the points after a rotation.
   if (plan.target.summary.seal !== point.seal) return [];
   using files = new TargetFiles(join(data, 'later'));
   const { lostBefore } = await applyPlan(repository, plan, files, () => undefined);

@@ -101,9 +101,9 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
 
 /**
  * Returns the change that records a theft, and discards the stolen key of the local CA. It is part of the
- * commit that suspends the accounts, so no state of the server, and no point of its new repository, lacks the
- * record. It replaces the record of any earlier theft, so accounts that were secured then are not secured
- * now.
+ * commit that suspends the accounts, so no state of the server, and no recovery point of its new repository,
+ * lacks the record. It replaces the record of any earlier theft, so accounts that were secured then are not
+ * secured now.
  */
 async function recordTheft(rows: Rows, now: number): Promise<RowsChange> {
   const authority = await rows.get(authorityTable, AUTHORITY_ROW);

@@ -30,7 +30,7 @@ export interface PendingRestore {
   readonly isCopy?: true;
   /** Set by `init --restore --stolen`. The first start then records the theft, and creates a new local CA. */
   readonly isStolen?: true;
-  /** See `Point.seal`. */
+  /** See `RecoveryPoint.seal`. */
   readonly seal?: number;
   /**
    * Where the rows are. `filled` and `in-place` mean PostgreSQL. `kept` means that a single server keeps its

@@ -35,18 +35,18 @@ const POLL_MS = 500;
 
 export interface RestorePlan {
   readonly snapshot: Archive<RecoveryPoint>;
-  /** The names and hashes of the points after the snapshot, oldest first. */
+  /** The names and hashes of the recovery points after the snapshot, oldest first. */
   readonly changes: readonly Pick<ArchiveProof, 'name' | 'hash'>[];
   readonly target: Archive<RecoveryPoint>;
-  /** Damage that makes a later point unusable. */
+  /** Damage that makes a later recovery point unusable. */
   readonly damage: readonly string[];
   /** Damage to files that the restore does not need. */
   readonly otherDamage: readonly string[];
 }
 
 /**
- * Finds the newest point, at or before `at`, that can be reached from an intact snapshot through intact
- * points. Rejects with BackupError if there is none.
+ * Finds the newest recovery point, at or before `at`, that can be reached from an intact snapshot through
+ * intact points. Rejects with BackupError if there is none.
  *
  * A snapshot that may lack rows is used only if no earlier snapshot leads to the same point. The points in
  * between have only changes, so they do not depend on a scan of the damaged database.
@@ -77,7 +77,7 @@ export async function planRestore(
     if (chain === undefined && summary.time > at) continue;
     if (isOutline(point)) throw needsOtherSeal(point, damage);
     chain ??= { target: point, changes: [] };
-    // A damaged snapshot hides no point if an earlier one leads to the same point.
+    // A damaged snapshot hides no recovery point if an earlier one leads to the same point.
     const needsSnapshot = !summary.hasChanges || summary.number === first;
     if (needsSnapshot || snapshots.has(snapshotName(summary))) {
       const snapshot = await checkArchive<RecoveryPoint>(repository, snapshotName(summary)).catch(
@@ -103,7 +103,7 @@ export async function planRestore(
     else chain.changes.push({ name, hash: point.hash });
   }
   if (fallback !== undefined) return fallback;
-  // The points may be unreadable because they have a later format.
+  // The recovery points may be unreadable because they have a later format.
   await readIdentity(repository).catch(collectDamage(damage));
   const when = Number.isFinite(at) ? ` up to ${isoTime(at)}` : '';
   const oldest = later !== undefined && later.time > at ? `: it begins at ${isoTime(later.time)}` : '';
@@ -113,7 +113,9 @@ export async function planRestore(
   );
 }
 
-/** Returns the time of the newest point before `target` that has all its content, if there is one. */
+/**
+ * Returns the time of the newest recovery point before `target` that has all its content, if there is one.
+ */
 export async function lastCompleteTime(
   repository: Repository,
   target: RecoveryPoint,

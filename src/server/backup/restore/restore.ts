@@ -66,8 +66,8 @@ import { findLoadedRestore, moveRows, requireNoLocalData } from './target-store.
 import { TargetVolumes } from './target-volumes.ts';
 
 /**
- * The part of a point that `lockholm backup retrieve` needs. The result has no volumes and no HSMs, so it can
- * never be promoted.
+ * The part of a recovery point that `lockholm backup retrieve` needs. The result has no volumes and no HSMs,
+ * so it can never be promoted.
  */
 interface Selection {
   /** Only the content of these tables is restored. */
@@ -85,15 +85,15 @@ export interface RestoreOptions {
   /** The data folder to create. It must be empty or not exist. */
   readonly data: string;
   readonly tables: readonly Table<object>[];
-  /** Milliseconds since the epoch. Default: the newest point. */
+  /** Milliseconds since the epoch. Default: the newest recovery point. */
   readonly at?: number | undefined;
   readonly selection?: Selection;
   /**
-   * Set for a copy of a repository. Its newest point is not the server's, so the restore counts as a
+   * Set for a copy of a repository. Its newest recovery point is not the server's, so the restore counts as a
    * rollback.
    */
   readonly isCopy?: boolean;
-  /** Rejects if damage hides the newest point, instead of restoring an earlier one. */
+  /** Rejects if damage hides the newest recovery point, instead of restoring an earlier one. */
   readonly needsNewest?: boolean;
   /**
    * An unused prefix of a bucket. If it is set, the content of objects goes there, not into the data folder.
@@ -127,12 +127,12 @@ export interface RestoreResult {
   readonly losses: readonly string[];
   /** The losses that are not due to damage: the server had not backed up these clusters and disks yet. */
   readonly unsaved?: { readonly clusters: number; readonly disks: RestoredVolumes['uncaptured'] };
-  /** See `Point.isFinal`. It is false if the repository has a later point. */
+  /** See `RecoveryPoint.isFinal`. It is false if the repository has a later recovery point. */
   readonly isFinal?: boolean;
   readonly volumeTimes?: RestoredVolumes['volumeTimes'];
   /** Whether the rows have volumes or snapshots whose content was left on their host. */
   readonly keepsVolumeHost?: boolean;
-  /** If content is missing, the time of the last point that has all of its content. */
+  /** If content is missing, the time of the last recovery point that has all of its content. */
   readonly lastComplete?: number | undefined;
 }
 

@@ -139,7 +139,7 @@ export class TargetLog {
     this.#size += bytes.length;
   }
 
-  /** Ends the journal at a point. The events that had no index at that time get the next ones. */
+  /** Ends the journal at a recovery point. The events that had no index at that time get the next ones. */
   finish({ node, journal }: RecoveryPoint, unnumbered: readonly EncodedEvent[]): void {
     const { first, size } = journal;
     for (const [i, event] of unnumbered.entries())

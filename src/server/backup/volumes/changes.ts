@@ -87,7 +87,7 @@ export class VolumeChanges {
     return [...this.#asOf].sort(([, a], [, b]) => a - b).slice(0, MAX_REPORTED);
   }
 
-  /** Returns the shortfall with the volume changes added that did not fit into the repository. */
+  /** Returns the skipped content with the volume changes added that did not fit into the repository. */
   addSkippedTo(shortfall: SkippedContent | undefined): SkippedContent | undefined {
     return this.#skipped
       .values()

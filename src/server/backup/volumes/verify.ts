@@ -14,8 +14,8 @@ import { blockCopy, type Capture, captureTable, isDifferential, Manifest, manife
 
 /**
  * Returns a message for each damaged file. A running server may replace a capture during the check. It first
- * writes a later point, and then removes the manifest. So a capture is skipped if a later point exists and
- * its manifest is gone.
+ * writes a later recovery point, and then removes the manifest. So a capture is skipped if a later point
+ * exists and its manifest is gone.
  */
 export async function verifyChanges(repository: Repository, head: RecoveryPoint): Promise<readonly string[]> {
   // An on-demand backup has a new full capture of each volume.

@@ -23,19 +23,19 @@ export interface MeasuredSpace {
 export interface BackupState {
   /** Why the repository is not up to date. */
   readonly problem?: string;
-  /** True if `problem` is only that the next point is slow. The repository then works. */
+  /** True if `problem` is only that the next recovery point is slow. The repository then works. */
   readonly isWaiting?: boolean;
   /** The id of the repository, once it has been opened. */
   readonly id?: string;
   readonly newest?: Pick<RecoveryPoint, 'time' | 'staleClusters'> & {
     /** The images of HSM clusters. Absent if an earlier version published the state. */
     readonly clusters?: RecoveryPoint['clusters'];
-    /** The size of the journal in that point. Absent if an earlier version published the state. */
+    /** The size of the journal in that recovery point. Absent if an earlier version published the state. */
     readonly logSize?: number;
   };
   readonly shortfall?: SkippedContent;
   readonly space?: MeasuredSpace;
-  /** The number of points and snapshots whose content is still being copied. */
+  /** The number of recovery points and snapshots whose content is still being copied. */
   readonly incomplete: number;
   /** See `VolumeChanges.oldest`. */
   readonly volumes?: readonly VolumeAge[];
@@ -57,13 +57,19 @@ interface DrainResult {
 export interface BackupWriter {
   /** Describes the work that is left, for the operator. */
   readonly progress: string;
-  /** Resolves when the newest point has every commit and every write to a volume from before this call. */
+  /**
+   * Resolves when the newest recovery point has every commit and every write to a volume from before this
+   * call.
+   */
   drain(signal: AbortSignal): Promise<DrainResult>;
   /** Copies what is pending while clients may still be writing, so that a later `drain` has less to do. */
   catchUp(signal: AbortSignal): Promise<void>;
-  /** Writes a point with all its content, even while `ContinuousParts.isClosed`. See `Point.isFinal`. */
+  /**
+   * Writes a recovery point with all its content, even while `ContinuousParts.isClosed`. See
+   * `RecoveryPoint.isFinal`.
+   */
   writeLastPoint(isFinal: boolean): Promise<RecoveryPoint>;
-  /** Writes a point. It is skipped if nothing has changed, unless the last point was final. */
+  /** Writes a recovery point. It is skipped if nothing has changed, unless the last point was final. */
   writePoint(): Promise<void>;
 }
 
@@ -79,11 +85,11 @@ export interface Backup {
    */
   start(): Promise<void>;
   stop(): Promise<void>;
-  /** Returns the newest point, without writing to the repository. */
+  /** Returns the newest recovery point, without writing to the repository. */
   peek(): Promise<Archive<RecoveryPoint> | undefined>;
   /** Runs `work`, which MUST only read from the repository. */
   read<T>(work: (repository: RepositoryAccess) => Promise<T>): Promise<T>;
-  /** Starts a point soon, if this process writes the repository. */
+  /** Starts a recovery point soon, if this process writes the repository. */
   wake(): void;
   /**
    * Returns whether all commits to `sync` tables so far have become durable in the repository before the
@@ -101,6 +107,6 @@ export interface Backup {
    * `allowsIncomplete` is set, it rejects if the snapshot lacks content.
    */
   prune(allowsIncomplete?: boolean): Promise<number>;
-  /** See `BackupCopies.mend`. */
+  /** See `BackupCopies.repair`. */
   repair(names: readonly string[]): Promise<readonly RepairedFile[]>;
 }

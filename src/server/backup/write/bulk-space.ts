@@ -25,12 +25,14 @@ export class SpaceGauge {
   readonly #measure: () => Promise<number>;
   #isMeasuring = false;
 
-  /** `measure` MUST first wait for the content of all points so far. */
+  /** `measure` MUST first wait for the content of all recovery points so far. */
   constructor(measure: () => Promise<number>) {
     this.#measure = measure;
   }
 
-  /** Starts a measurement, unless there is a recent one. A point MUST have all commits before `time`. */
+  /**
+   * Starts a measurement, unless there is a recent one. A recovery point MUST have all commits before `time`.
+   */
   update(time: number): void {
     if (this.#isMeasuring || Math.abs(time - (this.current?.time ?? -Infinity)) < MEASURE_EVERY_MS) return;
     this.#isMeasuring = true;

@@ -30,7 +30,7 @@ import type { KnownDamage } from './damage.ts';
 import type { KnownSnapshot } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
-/** In a folder, the points are read again after this time. In a bucket, each request costs money. */
+/** In a folder, the recovery points are read again after this time. In a bucket, each request costs money. */
 const REREAD_MS = 3_600_000;
 /** A snapshot with more bytes than this is read only after `REREAD_MS`. */
 const SMALL_SNAPSHOT = 4 * 1024 * 1024;
@@ -101,7 +101,7 @@ export async function repairMarkers(
   }
   const { firstPoint = 1 } = (await getBackup(rows, id))?.value ?? {};
   if (firstPoint <= (await firstRetained(repository))) return;
-  // An older copy of the repository has earlier points, which a marker would hide.
+  // An older copy of the repository has earlier recovery points, which a marker would hide.
   const [oldest = ''] = await listNumbered(repository, 'points');
   if (pointNumberOf(oldest) === firstPoint && (await putMarker(repository, startName(firstPoint))))
     report({ kind: 'file', name: startName(firstPoint), outcome: 'mended' });

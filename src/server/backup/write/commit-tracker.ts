@@ -117,8 +117,8 @@ export class CommitTracker {
 
   async #save(backup: Backup, call: PipelineCall): Promise<void> {
     const isSaved = await backup.save(this.#needsUnsaved(call) && this.#refusesInOutage() ? 'long' : 'brief');
-    // A point can lack a key although it was written: the image of an HSM may be stale. Before refusing the
-    // call, make sure that the list of keys is as new as that point.
+    // A recovery point can lack a key although it was written: the image of an HSM may be stale. Before
+    // refusing the call, make sure that the list of keys is as new as that point.
     if (isSaved && this.#needsUnsaved(call)) await this.#backlog.catchUp();
     if (this.#needsUnsaved(call) && this.#refusesInOutage()) throw notBackedUp();
     if (!isSaved) this.#logUnsaved(backup, call);

@@ -73,7 +73,7 @@ export async function writeContent(
   });
 }
 
-/** Copies the content of one point or snapshot, and writes its content index. */
+/** Copies the content of one recovery point or snapshot, and writes its content index. */
 export class ContentWriter {
   readonly #repository: RepositoryAccess;
   readonly #source: BackupSource;
@@ -170,7 +170,8 @@ export class ContentWriter {
 
   async #addRow(raw: CopiedRow): Promise<void> {
     const row = `${raw.table} ${raw.id}`;
-    // This makes the point incomplete, so pruning keeps the last good copy of the row and of its content.
+    // This makes the recovery point incomplete, so pruning keeps the last good copy of the row and of its
+    // content.
     if (raw.isDamaged) return this.#addLost('', row);
     const table = this.#source.tableNamed(raw.table);
     if (table.files === 'none') return;

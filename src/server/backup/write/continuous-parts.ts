@@ -18,7 +18,7 @@ export interface ContinuousParts extends SessionParts {
   readonly behind: (error: BackupError) => void;
   /** How often volumes are captured, in milliseconds. */
   readonly captureEveryMs: () => number;
-  /** Whether the server is handed over, so that only `writeLastPoint` may write a point. */
+  /** Whether the server is handed over, so that only `writeLastPoint` may write a recovery point. */
   readonly isClosed: () => boolean;
   /** In a high-availability cluster, the term in which this node writes. */
   readonly term?: Term;

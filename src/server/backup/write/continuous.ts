@@ -44,7 +44,10 @@ const RETRY_MS = 1000;
 const START_WAIT_MS = 300_000;
 const POLL_MS = 250;
 
-/** After a failover of the database, or damage to the last point, the next session can continue at once. */
+/**
+ * After a failover of the database, or damage to the last recovery point, the next session can continue at
+ * once.
+ */
 const isTransient = (error: unknown): boolean => isDatabaseDown(error) || error instanceof FileDamage;
 
 /** The `Backup` of the process that writes the repository: a single server, or the leader of a cluster. */
@@ -66,16 +69,16 @@ export class ContinuousBackup implements Backup {
   #isFull = false;
   #isStopped = false;
   #wantsSnapshot = false;
-  /** Set if the next point is written for `writeLastPoint`. */
+  /** Set if the next recovery point is written for `writeLastPoint`. */
   #wantsLast: { readonly isFinal: boolean } | undefined;
   #lastCapture = Number.NEGATIVE_INFINITY;
   #nextPoint = 0;
   #nextMaintenance = 0;
   #maintenanceRetryMs = RETRY_MS;
-  /** The last failure. It is cleared only when both the points and their content have caught up. */
+  /** The last failure. It is cleared only when both the recovery points and their content have caught up. */
   #failure: { readonly problem: string; readonly isWaiting: boolean } | undefined;
   #maintenanceFailure: string | undefined;
-  /** Whether no point was written since the last failure. */
+  /** Whether no recovery point was written since the last failure. */
   #isDown = false;
   /** One function for each pending wait, which ends it if it has timed out. */
   readonly #waits = new Set<(isDiskNearlyFull: boolean) => void>();
@@ -134,8 +137,8 @@ export class ContinuousBackup implements Backup {
   }
 
   /**
-   * Writes a last point, and stops. Unless the writer was drained, any content that is still pending is
-   * copied after the next start.
+   * Writes a last recovery point, and stops. Unless the writer was drained, any content that is still pending
+   * is copied after the next start.
    */
   async stop(): Promise<void> {
     await Promise.race([this.save(), delay(STALL_MS, undefined, { ref: false })]);
@@ -146,7 +149,7 @@ export class ContinuousBackup implements Backup {
     for (const check of this.#waits) check(false);
   }
 
-  /** Returns the newest point, without writing to the repository. */
+  /** Returns the newest recovery point, without writing to the repository. */
   peek(): Promise<Archive<RecoveryPoint> | undefined> {
     return this.read((repository) => readNewest(repository, this.#parts.source));
   }
@@ -166,7 +169,7 @@ export class ContinuousBackup implements Backup {
     return false;
   }
 
-  /** Starts a point soon. */
+  /** Starts a recovery point soon. */
   wake(): void {
     if (!this.#isDown) this.#nextPoint = 0;
   }
@@ -176,7 +179,7 @@ export class ContinuousBackup implements Backup {
     return this.#wait(() => this.#use((session) => session.probe()));
   }
 
-  /** See `BackupView.isCompared`. A session opens only if the server has the newest point. */
+  /** See `BackupView.isCompared`. A session opens only if the server has the newest recovery point. */
   async isCompared(): Promise<boolean> {
     if (this.#session === undefined) await this.#wait(() => this.#open());
     return this.#session !== undefined;
@@ -299,8 +302,8 @@ export class ContinuousBackup implements Backup {
     const last = this.#wantsLast;
     this.#wantsLast = undefined;
     const isClosed = this.#parts.isClosed();
-    // Fail instead of returning. After a success, the caller could remove content that the last point still
-    // needs.
+    // Fail instead of returning. After a success, the caller could remove content that the last recovery
+    // point still needs.
     if (isClosed && last === undefined) throw new Error('the server is handed over');
     return this.#use(async ({ writer, gauge }, signal) => {
       const withSnapshot = this.#wantsSnapshot;
@@ -342,7 +345,7 @@ export class ContinuousBackup implements Backup {
         await this.#freeing;
         const access = accessThrough(this.#child, abort.signal, this.#parts.term?.confirm);
         this.#session = await openSession(this.#parts, access, failed, this.#damage);
-        // An idle server writes no point, so it takes a probe to find out whether an outage is over.
+        // An idle server writes no recovery point, so it takes a probe to find out whether an outage is over.
         await this.#session.probe();
         return this.#session;
       } catch (error) {

@@ -20,13 +20,13 @@ import type { BackupSource } from './source.ts';
 const isCopy = (name: string): boolean => name.startsWith('files/');
 const isLogFile = (name: string): boolean => name.startsWith(`${JOURNAL_FOLDER}+`, 'files/00/'.length);
 
-/** How far the chain of points has been read back (chain.ts). */
+/** How far the chain of recovery points has been read back (chain.ts). */
 export interface CheckedChain {
   /** The id of the snapshot that it begins with. */
   readonly snapshot: string;
   readonly number: number;
   readonly hash: string;
-  /** When its first point was read, in milliseconds since the epoch. */
+  /** When its first recovery point was read, in milliseconds since the epoch. */
   readonly time: number;
   /** When the snapshot's own records are to be read. It is Infinity once they have been. */
   readonly snapshotDue: number;
@@ -40,7 +40,10 @@ export class KnownDamage {
   readonly #source: Pick<BackupSource, 'report'>;
   /** The files that wait for a snapshot. */
   readonly #due = new Set<string>();
-  /** The files that are still damaged. One that only earlier points need now may be needed again later. */
+  /**
+   * The files that are still damaged. One that only earlier recovery points need now may be needed again
+   * later.
+   */
   readonly #damaged = new Map<string, 'superseded' | 'lost'>();
 
   constructor(source: Pick<BackupSource, 'report'>) {
@@ -68,12 +71,12 @@ export class KnownDamage {
     return { name, outcome: this.#damaged.get(name) ?? 'mended' };
   }
 
-  /** Whether the points after this snapshot cannot be restored. */
+  /** Whether the recovery points after this snapshot cannot be restored. */
   breaksChain(snapshot: RecoveryPoint | undefined): boolean {
     return this.due.some((name) => /^(?:points|snapshots)\//.test(name) && !precedes(name, snapshot));
   }
 
-  /** Reports as settled the files that neither this snapshot nor the points after it need. */
+  /** Reports as settled the files that neither this snapshot nor the recovery points after it need. */
   settleBefore(snapshot: RecoveryPoint | undefined): void {
     this.settle(this.due.filter((name) => !isCopy(name) && precedes(name, snapshot)));
   }
@@ -96,7 +99,7 @@ export class KnownDamage {
         if (!this.#damaged.has(name)) return access.copy(name, source);
         const isReplaced = source !== null && (await access.replaceCopy(name, source));
         if (isReplaced) this.#damaged.delete(name);
-        // Another point may have replaced it meanwhile.
+        // Another recovery point may have replaced it meanwhile.
         else if (this.#damaged.has(name) && !isLogFile(name)) this.#damaged.set(name, 'lost');
         return !this.#damaged.has(name);
       },

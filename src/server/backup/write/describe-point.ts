@@ -12,8 +12,8 @@ const IDLE_MS = 60_000;
 const IDLE_CHANGES = 1000;
 
 /**
- * Returns the fields of a point that depend on the server and the read snapshot. `before` is the previous
- * point, if the new one may build on it.
+ * Returns the fields of a recovery point that depend on the server and the read snapshot. `before` is the
+ * previous point, if the new one may build on it.
  */
 export function describeInstant(
   source: BackupSource,
@@ -47,7 +47,7 @@ export function describeInstant(
   };
 }
 
-/** Whether a point can be skipped, because the previous one is recent and has the same state. */
+/** Whether a recovery point can be skipped, because the previous one is recent and has the same state. */
 export async function addsNothing(
   point: RecoveryPoint,
   before: RecoveryPoint,
@@ -64,8 +64,8 @@ export async function addsNothing(
 }
 
 /**
- * Whether all commits since the point are heartbeats. Nodes commit every second even when they are idle, but
- * only to tables that are in no backup.
+ * Whether all commits since the recovery point are heartbeats. Nodes commit every second even when they are
+ * idle, but only to tables that are in no backup.
  */
 async function hasOnlyHeartbeats({ position }: RecoveryPoint, source: BackupSource): Promise<boolean> {
   const changes = await source.store.changes(position, IDLE_CHANGES);

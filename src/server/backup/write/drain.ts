@@ -53,8 +53,8 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
   }
 
   /**
-   * Writes a point, and waits for its content. If the point lists content as pending, another is written once
-   * that is copied.
+   * Writes a recovery point, and waits for its content. If the point lists content as pending, another is
+   * written once that is copied.
    */
   async function writeWithContent(
     { writer }: BackupSession,
@@ -70,7 +70,9 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
     return point.pending.length === 0 ? point : writer.copied().then(write);
   }
 
-  /** Writes points until nothing is pending, because background work may add content during the copy. */
+  /**
+   * Writes recovery points until nothing is pending, because background work may add content during the copy.
+   */
   async function writeLastPoint(session: BackupSession, isFinal: boolean): Promise<RecoveryPoint> {
     const point = await writeWithContent(session, { isFinal });
     return point.pending.length === 0 ? point : writeLastPoint(session, isFinal);

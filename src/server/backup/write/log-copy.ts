@@ -92,7 +92,7 @@ async function* readBlocks(
   throw new BackupError('unavailable', `entry ${next} of the audit log has expired`);
 }
 
-/** Adds the blocks from the index `from` on to a point. */
+/** Adds the blocks from the index `from` on to a recovery point. */
 export async function writeBlocks(archive: ArchiveWriter, instant: Instant, from: number): Promise<void> {
   for await (const frame of instant.frames(from, instant.extent.size)) await archive.add(['block'], frame);
 }

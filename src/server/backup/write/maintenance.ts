@@ -32,7 +32,7 @@ import type { RecoveryPointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
 import { removeSuperseded, type SupersededOptions } from './superseded.ts';
 
-/** What a session (session.ts) caches about its repository. It changes as points are written. */
+/** What a session (session.ts) caches about its repository. It changes as recovery points are written. */
 export interface SessionState {
   snapshots: readonly KnownSnapshot[];
   /** Whether content could not be copied since the last snapshot began. */
@@ -93,8 +93,8 @@ export async function maintain(
 }
 
 /**
- * Begins a new chain if the newest point cannot be restored. It does not wait for volumes or for the content
- * of earlier points.
+ * Begins a new chain if the newest recovery point cannot be restored. It does not wait for volumes or for the
+ * content of earlier points.
  */
 async function repairChain(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
   const { id, source, pruner, writer, state, damage } = parts;
@@ -105,7 +105,7 @@ async function repairChain(parts: MaintenanceParts, writePoint: WritePoint): Pro
   if (last === 0 || (snapshot !== undefined && !damage.breaksChain(snapshot))) return;
   const known = state.snapshots.at(-1);
   if (snapshot === undefined && known !== undefined) {
-    // The snapshot does not count without its point, so the damage may be in either.
+    // The snapshot does not count without its recovery point, so the damage may be in either.
     for (const name of [snapshotName(known), pointName(known.number)])
       await checkArchive(pruner.repository, name).catch(
         (error: unknown) => ignoreDamage(error) ?? damage.add(name),
@@ -185,8 +185,9 @@ async function renewSnapshot(parts: MaintenanceParts, writePoint: WritePoint, al
 
 /**
  * Frees space for the newest snapshot, and returns whether it did. After a re-encryption, the last complete
- * point and the newest may not fit together. This function removes the content that only the older point
- * needs. It does so only if the newest snapshot is incomplete solely for lack of space, and would then fit.
+ * recovery point and the newest may not fit together. This function removes the content that only the older
+ * point needs. It does so only if the newest snapshot is incomplete solely for lack of space, and would then
+ * fit.
  */
 async function makeSpaceForNewest(parts: MaintenanceParts): Promise<boolean> {
   const { state, reserve, pruner } = parts;
@@ -238,7 +239,7 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
 
 /**
  * Removes what it can without a new snapshot, and so works if the repository refuses all writes. Without
- * `now`, it removes only what is past the retention. It keeps the newest complete point, unless
+ * `now`, it removes only what is past the retention. It keeps the newest complete recovery point, unless
  * `allowsIncomplete` is set.
  */
 export async function freeSpace(parts: PruningParts, now: boolean, allowsIncomplete: boolean): Promise<void> {
@@ -258,9 +259,9 @@ export async function freeSpace(parts: PruningParts, now: boolean, allowsIncompl
 }
 
 /**
- * Removes content that was overwritten or deleted before the last complete point, once that point is past the
- * retention. Normal pruning cannot do that while content is being skipped, because no new snapshot is taken
- * then.
+ * Removes content that was overwritten or deleted before the last complete recovery point, once that point is
+ * past the retention. Normal pruning cannot do that while content is being skipped, because no new snapshot
+ * is taken then.
  */
 async function removeExpiredContent(parts: PruningParts): Promise<boolean> {
   const { source, days, guard, state } = parts;
@@ -273,8 +274,8 @@ async function removeExpiredContent(parts: PruningParts): Promise<boolean> {
 }
 
 /**
- * Runs `removeSuperseded`, and records that earlier points are incomplete. The record changes last, because
- * the data's disk may be full too.
+ * Runs `removeSuperseded`, and records that earlier recovery points are incomplete. The record changes last,
+ * because the data's disk may be full too.
  */
 async function removeSupersededContent(
   parts: PruningParts,
@@ -295,7 +296,7 @@ async function removeSupersededContent(
   return hasRemoved;
 }
 
-/** Records that the points from `since`, or from the oldest, until now may lack content. */
+/** Records that the recovery points from `since`, or from the oldest, until now may lack content. */
 function recordIncomplete({ id, source }: PruningParts, since?: number): Promise<void> {
   return updateBackup(source.rows, id, (known) => {
     const record = assertDefined(known, 'record');
@@ -303,7 +304,7 @@ function recordIncomplete({ id, source }: PruningParts, since?: number): Promise
   });
 }
 
-/** Waits until the content of all points is copied, then lists the snapshots again. */
+/** Waits until the content of all recovery points is copied, then lists the snapshots again. */
 async function listWhenCopied({ source, pruner, writer, state }: MaintenanceParts): Promise<void> {
   await writer.copied();
   state.snapshots = await listSnapshots(pruner.repository, source);
@@ -352,7 +353,7 @@ async function captureVolumes(
 
 async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
   const { source, pruner, writer, state, damage } = parts;
-  // The snapshot may end the shortfall, but the points before it stay incomplete.
+  // The snapshot may end the shortfall, but the recovery points before it stay incomplete.
   if (writer.shortfall.current) await recordIncomplete(parts, writer.shortfall.current.since);
   state.hasLostContent = false;
   const { due } = damage;
@@ -374,7 +375,8 @@ async function findFirstToKeep(parts: PruningParts): Promise<RecoveryPoint | und
   const time = source.clock.now();
   if ((await guard.check(time)) !== undefined || needsAllPoints(parts)) return undefined;
   const first = await firstRetained(pruner.repository);
-  // Otherwise all points from before a rotation of the seal would stay for as long as the last of them.
+  // Otherwise all recovery points from before a rotation of the seal would stay for as long as the last of
+  // them.
   const earlier = await listSnapshotsOfEarlierSeals(
     pruner.repository,
     source,

@@ -88,8 +88,8 @@ export const nothingPruned = (reason: string): BackupError =>
   );
 
 /**
- * Returns the error for an incomplete snapshot, after content of the last complete point was removed to make
- * space for it.
+ * Returns the error for an incomplete snapshot, after content of the last complete recovery point was removed
+ * to make space for it.
  */
 export function noCompletePoint(newest: KnownSnapshot | undefined): BackupError {
   const reason = newest?.skipped

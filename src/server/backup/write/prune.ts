@@ -45,17 +45,17 @@ export interface KnownSnapshot extends RecoveryPoint, Omit<ContentSummary, 'lost
 }
 
 /**
- * Returns the retained snapshots, oldest first, without those that are damaged or whose point was never
- * written.
+ * Returns the retained snapshots, oldest first, without those that are damaged or whose recovery point was
+ * never written.
  */
 export const listSnapshots = (repository: Repository, source: BackupSource) =>
   readSnapshots(repository, (name) => openAuthentic(repository, name, source), Infinity);
 
 /**
- * Like `listSnapshots`, for the snapshots before the point `before` that were written under an earlier seal.
- * The key of their MACs is gone, so they MUST only be used to prune the points before them. An attacker who
- * forges them gains nothing from that, because the attacker could also remove such files, or put them back.
- * In a bucket they are encrypted too, so none is returned.
+ * Like `listSnapshots`, for the snapshots before the recovery point `before` that were written under an
+ * earlier seal. The key of their MACs is gone, so they MUST only be used to prune the points before them. An
+ * attacker who forges them gains nothing from that, because the attacker could also remove such files, or put
+ * them back. In a bucket they are encrypted too, so none is returned.
  */
 export async function listSnapshotsOfEarlierSeals(
   repository: Repository,
@@ -93,19 +93,22 @@ async function readSnapshots(
   return found;
 }
 
-/** Rejects if another writer has added a point. */
+/** Rejects if another writer has added a recovery point. */
 export async function requireSoleWriter(
   repository: Repository,
   writer: Pick<RecoveryPointWriter, 'lastNumber'>,
 ): Promise<void> {
-  // The head is read last, because this writer may add points meanwhile.
+  // The head is read last, because this writer may add recovery points meanwhile.
   const end = (await listNumbered(repository, 'end')).at(-1) ?? '';
   if (end > endName(writer.lastNumber)) throw changedPoints();
 }
 
-/** Removes old points and unused copies, while the writer continues to add points. */
+/** Removes old recovery points and unused copies, while the writer continues to add points. */
 export class Pruner {
-  /** The writer MUST use this access. It records which copies new points use, so that pruning keeps those. */
+  /**
+   * The writer MUST use this access. It records which copies new recovery points use, so that pruning keeps
+   * those.
+   */
   readonly repository: RepositoryAccess;
   /**
    * The journal segments whose hashes were checked. Every snapshot names them again, and one check is enough.
@@ -134,7 +137,7 @@ export class Pruner {
   /**
    * Drops everything before `kept`. It can be interrupted at any step, and repeated. Calls MUST NOT overlap.
    * Rejects with FileDamage if damage prevents it from verifying `kept`, or from listing the copies that the
-   * remaining points need.
+   * remaining recovery points need.
    */
   async prune(
     kept: RecoveryPoint,
@@ -148,8 +151,8 @@ export class Pruner {
     for (const name of own) await checkArchive(repository, name).catch(blameFile(name));
     for (const name of images) await readCopy(repository, name).catch(blameFile(name));
     await this.#checkCopies(kept, content);
-    // If the marker does not fit, it is tried again after each removal. Until then, the removed points look
-    // like damage to a reader.
+    // If the marker does not fit, it is tried again after each removal. Until then, the removed recovery
+    // points look like damage to a reader.
     const mark = () => putMarker(repository, startName(kept.number));
     let isMarked = await mark();
     await repository.removePointsBefore(kept, async () => {
@@ -169,8 +172,8 @@ export class Pruner {
 
   /**
    * Checks the copies that a snapshot needs. The journal's segments are read in full, because pruning removes
-   * the points that have a second copy of them. Objects are only checked to exist, because reading them all
-   * would take too long.
+   * the recovery points that have a second copy of them. Objects are only checked to exist, because reading
+   * them all would take too long.
    */
   async #checkCopies({ segments }: RecoveryPoint, index: string): Promise<void> {
     const { repository } = this;

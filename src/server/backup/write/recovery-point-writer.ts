@@ -40,7 +40,7 @@ import type { BackupSource, Instant } from './source.ts';
 import { writeRows } from './source.ts';
 import { isOfEarlierSeal, openAuthentic, readContentRows } from './verify-macs.ts';
 
-/** How long a point waits for its content. */
+/** How long a recovery point waits for its content. */
 const CONTENT_WAIT_MS = 1000;
 /** Beyond this many rows with files, the rows are read back from the repository, to save memory. */
 const MAX_KEPT_ROWS = 50_000;
@@ -60,16 +60,16 @@ export interface RecoveryPointWriterParts {
   readonly announce: (point: RecoveryPoint) => Promise<void>;
   /** Called when work in the background fails. */
   readonly failed: (error: unknown) => void;
-  /** Called when the server no longer had some rows or content of a point, or found them damaged. */
+  /** Called when the server no longer had some rows or content of a recovery point, or found them damaged. */
   readonly lost?: () => void;
 }
 
-/** Writes the points and snapshots of one session, and tracks the copying of their content. */
+/** Writes the recovery points and snapshots of one session, and tracks the copying of their content. */
 export class RecoveryPointWriter {
   head: Archive<RecoveryPoint> | undefined;
   readonly shortfall: SkippedContentCounter;
   readonly #parts: RecoveryPointWriterParts;
-  /** See `Point.pending`. */
+  /** See `RecoveryPoint.pending`. */
   readonly #pending: Set<string>;
   /** Work that may still read files of the data folder. */
   readonly #work = new Set<Promise<unknown>>();
@@ -85,28 +85,28 @@ export class RecoveryPointWriter {
   }
 
   /**
-   * Returns the last point, if the current seal wrote it. A point of an earlier seal cannot be authenticated,
-   * so nothing is built on its content.
+   * Returns the last recovery point, if the current seal wrote it. A point of an earlier seal cannot be
+   * authenticated, so nothing is built on its content.
    */
   #headOfThisSeal(): RecoveryPoint | undefined {
     const point = this.head?.summary;
     return point && !isOfEarlierSeal(point, this.#parts.source) ? point : undefined;
   }
 
-  /** The number of the last point, even if that is damaged. */
+  /** The number of the last recovery point, even if that is damaged. */
   get lastNumber(): number {
     return Math.max(this.head?.summary.number ?? 0, pointNumberOf(this.#parts.damaged?.[0] ?? '0'));
   }
 
   /**
-   * Makes the next point begin a new chain. Calls then wait for its snapshot, because no other archive can
-   * restore their changes.
+   * Makes the next recovery point begin a new chain. Calls then wait for its snapshot, because no other
+   * archive can restore their changes.
    */
   breakChain(): void {
     this.#isChainBroken = true;
   }
 
-  /** The number of points and snapshots whose content is still being copied. */
+  /** The number of recovery points and snapshots whose content is still being copied. */
   get incomplete(): number {
     return this.#pending.size;
   }
@@ -128,7 +128,7 @@ export class RecoveryPointWriter {
     const { repository, source } = this.#parts;
     const finish = async (): Promise<void> => {
       for (const name of names) {
-        // A snapshot may never have been published, and a point may have been pruned.
+        // A snapshot may never have been published, and a recovery point may have been pruned.
         if ((await repository.size(name)) !== undefined)
           await openAuthentic<RecoveryPoint>(repository, name, source)
             .catch(blameFile(name))
@@ -140,16 +140,16 @@ export class RecoveryPointWriter {
   }
 
   /**
-   * Resolves when the content of all points begun before this call has been copied, and rejects if that
-   * fails.
+   * Resolves when the content of all recovery points begun before this call has been copied, and rejects if
+   * that fails.
    */
   async copied(): Promise<void> {
     await Promise.all(this.#work);
   }
 
   /**
-   * Rejects if another server has continued the repository. Writing a point checks that too, but an idle
-   * server writes none.
+   * Rejects if another server has continued the repository. Writing a recovery point checks that too, but an
+   * idle server writes none.
    */
   checkNotReplaced(): Promise<void> {
     return this.#checkNotReplaced({ number: this.lastNumber + 1, timeline: this.#parts.source.timeline() });
@@ -163,8 +163,8 @@ export class RecoveryPointWriter {
   }
 
   /**
-   * Writes a point. Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. See
-   * `Point.isFinal`.
+   * Writes a recovery point. Resolves when the current rows are durable in the repository. Calls MUST NOT
+   * overlap. See `RecoveryPoint.isFinal`.
    */
   async write(withSnapshot: boolean, isFinal = false): Promise<RecoveryPoint> {
     // Register the work before taking the read snapshot. Otherwise content that the snapshot refers to could
@@ -294,8 +294,8 @@ export class RecoveryPointWriter {
   }
 
   /**
-   * Rejects with code `behind` if another server has written this point. A plain failure would count as an
-   * outage, and this server would keep acknowledging changes.
+   * Rejects with code `behind` if another server has written this recovery point. A plain failure would count
+   * as an outage, and this server would keep acknowledging changes.
    */
   async #checkNotReplaced({ number, timeline }: Pick<RecoveryPoint, 'number' | 'timeline'>): Promise<void> {
     const { repository, source } = this.#parts;
@@ -303,8 +303,8 @@ export class RecoveryPointWriter {
     if ((await repository.size(name)) === undefined) return;
     const { summary } = await openAuthentic<RecoveryPoint>(repository, name, source);
     if (summary.timeline === timeline) return;
-    // An attacker without the seal can copy a point from a former repository, so that must not persist
-    // recovery mode.
+    // An attacker without the seal can copy a recovery point from a former repository, so that must not
+    // persist recovery mode.
     if (summary.repository !== this.#parts.id)
       throw new BackupError('behind', `${name} belongs to another repository: check --backup`);
     throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
@@ -312,8 +312,8 @@ export class RecoveryPointWriter {
 
   async #publish(archive: ArchiveWriter, point: RecoveryPoint): Promise<Archive<RecoveryPoint>> {
     const { repository, source } = this.#parts;
-    // Check that the previous point is still there. The disk may have been swapped, or another server may
-    // have continued and pruned the repository.
+    // Check that the previous recovery point is still there. The disk may have been swapped, or another
+    // server may have continued and pruned the repository.
     const { head } = this;
     if (
       head &&
@@ -324,7 +324,8 @@ export class RecoveryPointWriter {
     const summary = withPending(point, this.#pending, this.shortfall.current);
     this.head = await archive.publish(summary, source.authenticator, outlineOf(point));
     if (!point.hasChanges) this.#isChainBroken = false;
-    // A missing point is normally detected through its successor. The newest has none, so record its number.
+    // A missing recovery point is normally detected through its successor. The newest has none, so record its
+    // number.
     await putFile(repository, endName(point.number), '');
     await repository.removeEndsBefore(point.number);
     return this.head;

@@ -16,7 +16,8 @@ export function takeRemoteImages(
   number: number,
 ): Promise<RecoveryPoint['clusters']> {
   // Keep these images across a rotation of the seal, because the image of a lost machine cannot be made
-  // again. The last point cannot be authenticated then, but the tenant's secrets authenticate each image.
+  // again. The last recovery point cannot be authenticated then, but the tenant's secrets authenticate each
+  // image.
   const known = clusters.filter(({ remote, copy }) => remote && IMAGE_COPY.test(copy));
   return source.clusters.takeRemote(known, async (image, bytes) => {
     const copy = numberedName('clusters', number, image.backupId);

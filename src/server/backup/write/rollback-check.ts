@@ -37,7 +37,10 @@ export interface SessionParts extends RepositoryPlace {
   readonly source: BackupSource;
   readonly days: () => number;
   readonly guard: Pick<ClockGuard, 'check'>;
-  /** Returns the hash of the point that this server was restored from, if it was promoted as up to date. */
+  /**
+   * Returns the hash of the recovery point that this server was restored from, if it was promoted as up to
+   * date.
+   */
   readonly continues: () => string | undefined;
 }
 
@@ -51,8 +54,8 @@ export interface SessionParts extends RepositoryPlace {
 type Relation = 'current' | 'former' | 'unknown';
 
 /**
- * Returns the server's relation to the repository `id`, for the point `number`. That point can come from a
- * successor only if it is not before this server's first point.
+ * Returns the server's relation to the repository `id`, for the recovery point `number`. That point can come
+ * from a successor only if it is not before this server's first point.
  */
 async function relationTo(id: string, number: number, source: BackupSource): Promise<Relation> {
   const record = await getBackup(source.rows, id);
@@ -62,8 +65,9 @@ async function relationTo(id: string, number: number, source: BackupSource): Pro
 }
 
 /**
- * Returns the error for a point that the server cannot account for. For a former repository the error does
- * not cause recovery mode, because that repository's later history proves nothing about this server.
+ * Returns the error for a recovery point that the server cannot account for. For a former repository the
+ * error does not cause recovery mode, because that repository's later history proves nothing about this
+ * server.
  */
 const unprovenPointError = (relation: Relation, message: string): BackupError =>
   relation === 'former' ? new BackupError('behind', message) : new OutdatedError(message, false);
@@ -81,8 +85,8 @@ const unprovenSuccessor = (name: string, relation: Relation): BackupError =>
   );
 
 /**
- * Returns the id of a repository, its newest intact point, and the damaged ones after that. Writes nothing.
- * The id comes from the point if that is authentic, because nothing protects the identity file.
+ * Returns the id of a repository, its newest intact recovery point, and the damaged ones after that. Writes
+ * nothing. The id comes from the point if that is authentic, because nothing protects the identity file.
  */
 export async function readHead(repository: Repository, source: BackupSource) {
   const { head, damaged, isNew } = await findNewestRecoveryPoint(repository);
@@ -93,8 +97,8 @@ export async function readHead(repository: Repository, source: BackupSource) {
       'damaged',
       'its recovery points were removed, or are all damaged: use a new repository',
     );
-  // The point cannot be authenticated, because the key of its MAC is gone. That is safe: the next point is a
-  // snapshot, and uses only this one's number and hash.
+  // The recovery point cannot be authenticated, because the key of its MAC is gone. That is safe: the next
+  // point is a snapshot, and uses only this one's number and hash.
   if (isOfEarlierSeal(head.summary, source)) return { id: await storedId(), head, damaged };
   await requireAuthentic(head, source).catch(async (error: unknown) => {
     const { name } = head;
@@ -112,7 +116,7 @@ export async function readHead(repository: Repository, source: BackupSource) {
   return { id: head.summary.repository, head, damaged };
 }
 
-/** Returns the newest point. Rejects if that is damaged, because it may contain a revocation. */
+/** Returns the newest recovery point. Rejects if that is damaged, because it may contain a revocation. */
 export async function readNewest(repository: Repository, source: BackupSource) {
   const { head, damaged } = await readHead(repository, source);
   if (damaged[0] !== undefined) throw damagedFile(damaged[0]);
@@ -120,9 +124,9 @@ export async function readNewest(repository: Repository, source: BackupSource) {
 }
 
 /**
- * Returns whether the repository has no point since this server's last rotation of the seal. In that time, a
- * point that cannot be authenticated may come from a successor, so it stops the server. At any other time it
- * must not, or a forged point could stop the server.
+ * Returns whether the repository has no recovery point since this server's last rotation of the seal. In that
+ * time, a point that cannot be authenticated may come from a successor, so it stops the server. At any other
+ * time it must not, or a forged point could stop the server.
  */
 async function awaitsNewSeal(id: string, { rows, domain }: BackupSource): Promise<boolean> {
   const { sealGeneration } = domain.inForce;
@@ -130,7 +134,7 @@ async function awaitsNewSeal(id: string, { rows, domain }: BackupSource): Promis
   return record !== undefined && (record.value.seal ?? 1) < sealGeneration;
 }
 
-/** Whether this server once had the state of the point, or has recorded a gap for it. */
+/** Whether this server once had the state of the recovery point, or has recorded a gap for it. */
 async function isInOwnHistory(
   repository: Repository,
   head: Archive<RecoveryPoint>,
@@ -143,7 +147,10 @@ async function isInOwnHistory(
   return source.deployment.isRecordedLoss(source.rows, head.hash);
 }
 
-/** Whether a store at this position, with this journal, has everything that a point of its timeline has. */
+/**
+ * Whether a store at this position, with this journal, has everything that a recovery point of its timeline
+ * has.
+ */
 export async function hasPoint(
   repository: Repository,
   point: Archive<RecoveryPoint>,
@@ -153,8 +160,8 @@ export async function hasPoint(
   const { size, lastEvent } = point.summary.journal;
   if (BigInt(point.summary.position) > BigInt(position)) return false;
   if (size <= log.first) return true;
-  // An old copy of the store may have grown to the same size with other events. If the point's records are
-  // damaged, only its summary is compared.
+  // An old copy of the store may have grown to the same size with other events. If the recovery point's
+  // records are damaged, only its summary is compared.
   const missing = new Set(await unnumberedOf(repository, point).catch(ignoreDamage));
   for (const { id } of log.unnumbered ?? []) missing.delete(id);
   for await (const { id, index } of log.read(size - 1)) {
@@ -176,13 +183,13 @@ async function unnumberedOf(
   return ids;
 }
 
-/** Returns the first sentence of every message about a point that the server lacks. */
+/** Returns the first sentence of every message about a recovery point that the server lacks. */
 export const behindText = (path: string, { time }: RecoveryPoint): string =>
   `This server is behind its backup repository ${path}, whose recovery point of ${isoTime(time)} it does not have.`;
 
 /**
- * Reads the newest point. Rejects with BackupError `behind` if the point is ahead of this server's data, or
- * if the data folder is a copy.
+ * Reads the newest recovery point. Rejects with BackupError `behind` if the point is ahead of this server's
+ * data, or if the data folder is a copy.
  */
 export async function requireCurrentHead(repository: Repository, parts: SessionParts) {
   const { source, path } = parts;
@@ -196,7 +203,8 @@ export async function requireCurrentHead(repository: Repository, parts: SessionP
   const isAuthentic = !isOfEarlierSeal(head.summary, source);
   if (await isInOwnHistory(repository, head, parts)) {
     if (isAuthentic) await refuseCopiedFolder(head.summary, source);
-    // A damaged point is accepted as this server's own only in a repository that it has been writing.
+    // A damaged recovery point is accepted as this server's own only in a repository that it has been
+    // writing.
     if (damaged[0] !== undefined && (await relationTo(id, pointNumberOf(damaged[0]), source)) !== 'current')
       throw new BackupError(
         'damaged',
@@ -209,7 +217,7 @@ export async function requireCurrentHead(repository: Repository, parts: SessionP
       throw unprovenSuccessor(head.name, await relationTo(id, pointNumberOf(head.name), source));
     throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
   }
-  // From here on the point is authentic, unlike `id`.
+  // From here on the recovery point is authentic, unlike `id`.
   const behind = behindText(path, head.summary);
   const { timeline, number } = head.summary;
   const relation = await relationTo(head.summary.repository, number, source);

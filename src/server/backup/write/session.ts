@@ -43,7 +43,7 @@ export interface BackupSession {
   probe(): Promise<void>;
   /**
    * Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. The
-   * writer MUST have written a point.
+   * writer MUST have written a recovery point.
    */
   maintain(writePoint: WritePoint, now: boolean, allowsIncomplete?: boolean): Promise<void>;
   /** Whether content was skipped, and there is now space for it. */
@@ -63,7 +63,7 @@ export async function openSession(
   const { repository } = pruner;
   const { id, head, damaged } = await requireCurrentHead(repository, parts);
   for (const name of damaged) damage.add(name);
-  // A point that has been lost is written again, with another hash.
+  // A recovery point that has been lost is written again, with another hash.
   if ((damage.checked?.number ?? 0) > (head?.summary.number ?? 0)) damage.checked = undefined;
   await repository.removeUploads();
   const state: SessionState = {

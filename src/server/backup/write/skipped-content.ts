@@ -6,11 +6,11 @@
 
 import type { BytesByAccount, RecoveryPoint, SkippedContent } from '../repository/recovery-point.ts';
 
-/** A point names this many accounts, so that it stays small. */
+/** A recovery point names this many accounts, so that it stays small. */
 const MAX_ACCOUNTS = 10;
 const OTHERS = 'others';
 
-/** Returns a shortfall with the content that was skipped at `time` added. */
+/** Returns `shortfall` plus the content that was skipped at `time`. */
 export function withSkipped(
   shortfall: SkippedContent | undefined,
   time: number,
@@ -27,7 +27,7 @@ export function withSkipped(
   };
 }
 
-/** Keeps the current shortfall up to date as points and snapshots finish. */
+/** Keeps the current shortfall up to date as recovery points and snapshots finish. */
 export class SkippedContentCounter {
   current: SkippedContent | undefined;
   /** The number of the last snapshot that was begun, and what was skipped after it. */
@@ -42,7 +42,8 @@ export class SkippedContentCounter {
   }
 
   /**
-   * Adds what was skipped for a finished point or snapshot. A snapshot's count replaces all earlier counts.
+   * Adds what was skipped for a finished recovery point or snapshot. A snapshot's count replaces all earlier
+   * counts.
    */
   count({ number, time }: RecoveryPoint, isSnapshot: boolean, skipped: BytesByAccount | undefined): void {
     const snapshot = this.#snapshot;

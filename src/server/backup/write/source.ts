@@ -24,7 +24,7 @@ import { markDamaged } from './check-rows.ts';
 export interface BackupSource extends Tables {
   readonly data: string;
   readonly node: string;
-  /** See `Point.writer`. */
+  /** See `RecoveryPoint.writer`. */
   readonly writer: string;
   readonly lockholm: string;
   readonly clock: Clock;
@@ -49,7 +49,7 @@ export interface BackupSource extends Tables {
   readonly listedFiles: (table: Table<object>, row: Stored<object>) => Promise<readonly FileRef[]>;
   /** Counts the commits that changed the password of a key store. */
   readonly passwordChanges: () => number;
-  /** See `Point.timeline`. */
+  /** See `RecoveryPoint.timeline`. */
   readonly timeline: () => string;
   /**
    * Whether a row contradicts the journal. An old recovery point may have the only copy of its right state.
@@ -64,7 +64,7 @@ export interface BackupSource extends Tables {
   readonly report: (finding: Finding) => void;
 }
 
-/** The parts that authenticate a point. */
+/** The parts that authenticate a recovery point. */
 export interface SealedSource {
   readonly authenticator: RowAuthenticator;
   readonly domain: { readonly inForce: { readonly sealGeneration: number } };
@@ -73,7 +73,7 @@ export interface SealedSource {
 /**
  * The rows and the journal at one instant. The two agree: the rows have the change of every entry, and every
  * change has its event, either in the journal or among the unnumbered events. The journal can still be read
- * after the read snapshot (`cut`) is closed.
+ * after the read snapshot is closed.
  */
 export interface Instant {
   readonly readSnapshot: ReadSnapshot;

@@ -34,8 +34,9 @@ import { openAuthentic } from './verify-macs.ts';
 const placeOf = (path: string, offset: number): string => fingerprintOf(`${path} ${offset}`).toString(36);
 
 /**
- * Follows the points after a snapshot, and returns the number of the last one. It adds the locations of that
- * point's content to `needed`. With `onlyComplete`, it stops before the first point that lacks content.
+ * Follows the recovery points after a snapshot, and returns the number of the last one. It adds the locations
+ * of that point's content to `needed`. With `onlyComplete`, it stops before the first point that lacks
+ * content.
  */
 async function followPoints(
   repository: RepositoryAccess,
@@ -49,7 +50,7 @@ async function followPoints(
   // Each state of a row is numbered, so that none is dropped as a duplicate.
   await using states = new SpilledPairs(source.data);
   let archive = await openAuthentic<RecoveryPoint>(repository, snapshotName(snapshot), source);
-  // The clock may have been set back, so the last point need not have the latest time.
+  // The clock may have been set back, so the last recovery point need not have the latest time.
   let { time } = snapshot;
   for (;;) {
     for await (const [head, body] of readRecords(repository, archive)) {
@@ -79,7 +80,10 @@ async function followPoints(
 
 export interface SupersededOptions {
   readonly onlyComplete: boolean;
-  /** If set, nothing is removed unless the kept point and those before it were all written by this time. */
+  /**
+   * If set, nothing is removed unless the kept recovery point and those before it were all written by this
+   * time.
+   */
   readonly until?: number;
   /** If set, nothing is removed unless that frees at least this many bytes. */
   readonly minBytes?: number;
@@ -88,7 +92,7 @@ export interface SupersededOptions {
 
 /**
  * Removes superseded content, and returns whether there was any. It keeps the content of the last complete
- * point after `snapshot`. Without `onlyComplete`, it keeps the content of the newest point instead.
+ * recovery point after `snapshot`. Without `onlyComplete`, it keeps the content of the newest point instead.
  */
 export async function removeSuperseded(
   repository: RepositoryAccess,
@@ -133,8 +137,8 @@ async function hasBytes(
 }
 
 /**
- * Yields the copies of objects and the archives of ranges that only the points before `number` need. It reads
- * the repository before it yields the first.
+ * Yields the copies of objects and the archives of ranges that only the recovery points before `number` need.
+ * It reads the repository before it yields the first.
  */
 async function* findSuperseded(
   repository: RepositoryAccess,

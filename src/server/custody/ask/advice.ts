@@ -44,7 +44,7 @@ export interface Advice {
   readonly steps: readonly string[];
   /** The encryption option that the change leads to, if it needs a new key. */
   readonly way: WayId | undefined;
-  /** Evaluates each advised remedy on its own. */
+  /** Evaluates each advised remediation on its own. */
   changes(): Promise<readonly Change[]>;
 }
 
@@ -65,7 +65,8 @@ export interface AdviceRequest extends Situation, Pick<FoundActors, 'actors' | '
 
 interface Trial extends AdviceRequest {
   /**
-   * A cache of the facts after a set of remedies, keyed by the steps that change the data or its permissions.
+   * A cache of the facts after a set of remediations, keyed by the steps that change the data or its
+   * permissions.
    */
   readonly collectedAfter: Map<string, CollectedEvidence>;
 }
@@ -134,7 +135,8 @@ function suitsKeyHost({ actors, levelRater, machine }: AdviceRequest): boolean {
 }
 
 /**
- * Joins the steps of the remedies. A shared step is kept only at its last position, where it serves them all.
+ * Joins the steps of the remediations. A shared step is kept only at its last position, where it serves them
+ * all.
  */
 const stepsOf = (remedies: readonly Remediation[]): readonly string[] =>
   remedies.flatMap(({ steps }, index) =>
@@ -197,8 +199,8 @@ async function levelRaterAfter(request: Trial, remedies: readonly Remediation[])
 }
 
 /**
- * Returns remedies that remove the actor's access through the API. Each access path is broken by removing the
- * first permission on it that the owner controls, until no path is left.
+ * Returns remediations that remove the actor's access through the API. Each access path is broken by removing
+ * the first permission on it that the owner controls, until no path is left.
  */
 async function cutPaths(
   { found, collected, actors, collect }: Trial,

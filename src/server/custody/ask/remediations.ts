@@ -1,12 +1,12 @@
 /**
- * Defines the remedies: the changes that can improve a custody answer, such as revoking a grant or moving the
- * data to a new key. advice.ts chooses among them.
+ * Defines the remediations: the changes that can improve a custody answer, such as revoking a grant or moving
+ * the data to a new key. advice.ts chooses among them.
  *
- * Advice is harmful if a user follows it and does not get the promised answer. So no remedy states its own
- * result. Each has the steps to print, and a model of their effect: permissions to treat as removed (`cuts`),
- * a change to the evaluated key or data (the "subject"), or a change to the facts about the system. advice.ts
- * applies that model and evaluates the custody rules again. The steps of a remedy MUST achieve everything
- * that its model assumes.
+ * Advice is harmful if a user follows it and does not get the promised answer. So no remediation states its
+ * own result. Each has the steps to print, and a model of their effect: permissions to treat as removed
+ * (`cuts`), a change to the evaluated key or data (the "subject"), or a change to the facts about the system.
+ * advice.ts applies that model and evaluates the custody rules again. The steps of a remediation MUST achieve
+ * everything that its model assumes.
  *
  * There are three groups. `cutRemediation` removes permissions, `remediationsInPlace` keeps the current keys,
  * and `moveTo` re-encrypts the data under a new key.
@@ -75,7 +75,7 @@ export const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
   kind !== 'identity policy' &&
   (kind === 'bucket policy' || kind === 'sharing' || on.split(':')[4] === account);
 
-/** Returns the remedy that removes permissions of one kind from one resource. */
+/** Returns the remediation that removes permissions of one kind from one resource. */
 export function cutRemediation(cuts: RemovedPermits): readonly Remediation[] {
   if (cuts[0] === undefined) return [];
   const { kind, on } = cuts[0];
@@ -115,8 +115,8 @@ export function cutRemediation(cuts: RemovedPermits): readonly Remediation[] {
 const deactivate = (id: string): string => sh`lockholm account access-key deactivate ${id}`;
 
 /**
- * Returns the remedies that keep the present keys. The costliest comes first, because advice.ts tries to drop
- * them in this order.
+ * Returns the remediations that keep the present keys. The costliest comes first, because advice.ts tries to
+ * drop them in this order.
  */
 export function remediationsInPlace(situation: Situation): readonly Remediation[] {
   const { found, collected, credentials, machine, people } = situation;
@@ -176,7 +176,7 @@ function turnOnTls(facts: readonly Fact[]): readonly Remediation[] {
   ];
 }
 
-/** Returns the remedy after which no single HSM user or administrator can export the key. */
+/** Returns the remediation after which no single HSM user or administrator can export the key. */
 export function requireQuorum({ collected }: Situation): readonly Remediation[] {
   const advice = quorumAdvice(collected);
   const changeSubject = (found: FoundSubject) => ({
@@ -187,8 +187,8 @@ export function requireQuorum({ collected }: Situation): readonly Remediation[] 
 }
 
 /**
- * Returns the remedy after which root on the server cannot take new material. Only the operator can follow
- * it.
+ * Returns the remediation after which root on the server cannot take new material. Only the operator can
+ * follow it.
  */
 export function useKeyHost({ machine, people, audience }: Situation): readonly Remediation[] {
   const advice = keyHostSteps(machine, people);
@@ -221,8 +221,8 @@ function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Reme
 }
 
 /**
- * Returns the remedy that removes leftover copies: objects under their earlier keys, the deleted sources of a
- * volume or snapshot, and deleted key material.
+ * Returns the remediation that removes leftover copies: objects under their earlier keys, the deleted sources
+ * of a volume or snapshot, and deleted key material.
  */
 function removeCopies({ found, collected }: Situation): readonly Remediation[] {
   const { earlier = [] } = found;
@@ -380,7 +380,7 @@ const movesFor = (audience: Audience) => ({
 
 const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
 
-/** Returns the remedy that re-encrypts the data with another encryption option. */
+/** Returns the remediation that re-encrypts the data with another encryption option. */
 export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situation): Remediation {
   const isNew = optionNamed(situation.found.name) !== undefined;
   const copying = id === 'own-server' ? moveToOwnServer(situation) : moveData(situation);

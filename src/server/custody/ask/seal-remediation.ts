@@ -20,7 +20,7 @@ const CONSIDER_COST = `Consider the cost first. ${COST_OF_QUORUM}`;
 const OR_ANOTHER_MACHINE =
   'To need another machine instead: docs/deployment/seal-and-auto-unseal.md#auto-unseal-with-aws-kms-or-another-kms.';
 
-/** Returns the remedy after which no machine of the server can unseal by itself. */
+/** Returns the remediation after which no machine of the server can unseal by itself. */
 export function closeSeal(machine: Machine, people: People, facts: readonly Fact[]) {
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const slots = [...new Set(seals.flatMap(({ slots: own = ['file'] }) => own))];
@@ -64,7 +64,7 @@ function declareHolders(people: People): readonly string[] {
 }
 
 /**
- * Returns the remedy that moves secrets out of the folders and disks that they share with the data or a
+ * Returns the remediation that moves secrets out of the folders and disks that they share with the data or a
  * backup.
  */
 export function separateFiles(facts: readonly Fact[]) {

@@ -1,5 +1,5 @@
 /**
- * Determines who holds the off-site backup (the "pulled copy"), and how far back it goes, for the custody
+ * Determines who holds the off-site backup, and how far back it goes, for the custody
  * report. The source is the history of the operator's declarations: see
  * docs/internals/decisions/off-site-backup.md.
  *

@@ -42,7 +42,7 @@ export interface ElectionParts {
 
 /** The nodes of the cluster and their leader, at one point in time. */
 export interface Membership {
-  /** When the roster was read, on the database's clock. */
+  /** When the membership was read, on the database's clock. */
   readonly time: number;
   readonly nodes: readonly Stored<NodeRecord>[];
   /** Undefined if the lease has expired. */
@@ -229,7 +229,7 @@ export class Election {
   }
 
   /**
-   * Reads the term and the roster. The term is read first, so that the leader is missing only if it has
+   * Reads the term and the membership. The term is read first, so that the leader is missing only if it has
    * stopped.
    */
   async #read(time: number): Promise<{ readonly term: TermRow | undefined; readonly roster: Membership }> {

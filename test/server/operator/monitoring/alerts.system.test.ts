@@ -72,7 +72,7 @@ function installCertificate(expiresInMs: number): void {
 before(async () => {
   installCertificate(300 * DAY_MS);
   setDefaultCACertificates([readFileSync(join(folder, 'tls', 'ca.pem'))]);
-  // The ports are fixed, so that they survive a restart of the front.
+  // The ports are fixed, so that they survive a restart of the API process.
   admin = await freeAddress();
   const serve = [
     process.execPath,
@@ -216,7 +216,7 @@ test('a failed key store and an altered HSM fire their alerts', async () => {
     holds('lockholm_hsms{state="zeroized"} == 1'),
   ]);
   assert.match(log, /"level":"error".*hsm-tampered/);
-  // After their restarts, neither the HSM nor the front has the tampering in memory.
+  // After their restarts, neither the HSM nor the API process has the tampering in memory.
   killHsm(server.pid, hsm);
   process.kill(pidOf('front'), 'SIGKILL');
   await holds(

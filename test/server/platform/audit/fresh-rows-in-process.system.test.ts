@@ -231,7 +231,7 @@ test('an entry that is appended without the key revives no row, and is noticed',
   assert(next.fresh.log.isIncomplete);
 });
 
-test('a server that is held while it runs keeps its jobs from refused rows', async (t) => {
+test('a server that enters recovery mode while it runs keeps its jobs from refused rows', async (t) => {
   const { start, remove } = await setUp(t);
   const { fresh, rows } = await start();
   await rows.commit(table.insert('a', {}));
@@ -289,7 +289,7 @@ test('the snapshot replaces expired entries, and its loss is then noticed and no
   assert((await start()).fresh.log.isIncomplete);
 });
 
-test('a server that stays held raises its alarm once', async (t) => {
+test('a server that stays in recovery mode raises its alarm once', async (t) => {
   const { fresh } = await (await setUp(t)).start();
   const alarm = t.mock.method(silent, 'error');
   await fresh.holdIfIncomplete();

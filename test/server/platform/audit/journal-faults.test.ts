@@ -159,7 +159,7 @@ describe('maintenance', () => {
     await assert.rejects(journal.open(authenticator, NODE), corrupt(/were being imported/));
   });
 
-  it('closes a cut of PostgreSQL that cannot lock the blocks', async (t) => {
+  it('closes a read snapshot of PostgreSQL that cannot lock the blocks', async (t) => {
     const readSnapshot = { query: () => Promise.reject(new Error('lock timeout')), close: t.mock.fn() };
     await assert.rejects(
       new PostgresJournalStore({ readSnapshot: async () => readSnapshot } as never).readSnapshot(),

@@ -215,7 +215,7 @@ export function journalSuite(name: string, prepare: (t: TestContext) => Promise<
       await again.close();
     });
 
-    it('shows rows and events of one instant in a cut', async (t) => {
+    it('shows rows and events of one instant in a read snapshot', async (t) => {
       const { journal, store, rows } = await start(t);
       const [numbered = event(), committed = event(), appended = event()] = [];
       await journal.append(numbered).then(journal.catchUp);

@@ -251,7 +251,7 @@ describe('a writer of the database', () => {
   });
 });
 
-describe('upkeep', () => {
+describe('maintenance', () => {
   it("skips blocks of calls when it looks for Lockholm's own events, and none can be disguised as one", async (t) => {
     const { database, open } = await emptyDatabase(t, url);
     const journal = await open();

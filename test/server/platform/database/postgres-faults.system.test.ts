@@ -45,7 +45,7 @@ async function open(t: TestContext, url: string, options?: Parameters<typeof ope
   t.after(() => store.close());
   return store;
 }
-/** A front compares the database before it opens the gate. */
+/** An API process compares the database before it opens the gate. */
 function opensGate({ database, gate }: PostgresStore): void {
   database.onGated = async () => {
     const own = gate.connect();

@@ -261,7 +261,7 @@ describe('authenticated rows', () => {
     assert.equal(await name('a'), 'two');
   });
 
-  it('picks up commits from other fronts', async () => {
+  it('picks up commits from other API processes', async () => {
     const other = await another();
     await rows.commit({ put: [put('a', 'one'), put('b', 'bee'), put('c', 'sea')] });
     await other.commit({ put: [await replace('a', 2, 'two')], delete: [await read('b', 1)] });
@@ -347,7 +347,7 @@ describe('authenticated rows', () => {
     assert.equal(await name('k/0', small), text);
   });
 
-  it('every front sees committed data, in any order of reads and commits', async () => {
+  it('every API process sees committed data, in any order of reads and commits', async () => {
     const apiProcesses = [rows, await another(), await another()];
     await rows.commit({ put: [put('n', '0')] });
     let committed = 0;

@@ -70,7 +70,7 @@ describe('erasing all deleted rows', () => {
     }
   });
 
-  it('waits for a cut, which reads old pages', async () => {
+  it('waits for a read snapshot, which reads old pages', async () => {
     const opened = await temporaryStore();
     const { store, file } = opened;
     try {
@@ -86,7 +86,7 @@ describe('erasing all deleted rows', () => {
     }
   });
 
-  it('answers reads while it runs, and then the writes, cuts and erasures that came meanwhile', async (t) => {
+  it('answers reads while it runs, and then the writes, read snapshots and erasures that came meanwhile', async (t) => {
     const { store, file, destroy } = await temporaryStore();
     t.after(destroy);
     await store.commit({ put: [row('a', 1, 'MARK0000001;')] });

@@ -198,7 +198,7 @@ test('a store that has lost its position or a table says so', async (t) => {
   });
 });
 
-test('a closed cut is not read, and a closed store is not erased', async (t) => {
+test('a closed read snapshot is not read, and a closed store is not erased', async (t) => {
   const { call } = await serve(t);
   const { readSnapshot } = await call('readSnapshot', {});
   await call('closeReadSnapshot', { readSnapshot });

@@ -126,7 +126,7 @@ test('the row of an object takes at most twice its size', async (t) => {
   }
 });
 
-test('changes continue while an erasure waits for a cut or for another process', async (t) => {
+test('changes continue while an erasure waits for a read snapshot or for another process', async (t) => {
   const { store, file } = await open(t);
   await store.commit({ put: [row('a', 1, 'MARK0000001;', 'material')] });
   const readSnapshot = await store.readSnapshot();

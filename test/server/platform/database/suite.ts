@@ -249,7 +249,7 @@ function lifetime(store: () => Store, opened: () => OpenStore): void {
     assert.match(await store().eraseAll(), /^(erased|pending)$/);
   });
 
-  it('cuts between the writes that were called before and after', async () => {
+  it('takes a read snapshot between the writes that were called before and after', async () => {
     const { position } = await store().commit({ put: [row('old'), row('gone')] });
     const [before, readSnapshot] = await Promise.all([
       store().commit({

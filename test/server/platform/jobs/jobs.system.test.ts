@@ -182,7 +182,7 @@ describe('durable jobs', () => {
     assert.deepEqual(await jobs(), []);
   });
 
-  it('are taken over by another front when the lease has run out, and not before', async () => {
+  it('are taken over by another API process when the lease has run out, and not before', async () => {
     const { ran, handler } = recorder();
     const deaf = Promise.withResolvers<void>();
     const outcomes: unknown[] = [];
@@ -231,7 +231,7 @@ describe('durable jobs', () => {
     assert.deepEqual(await jobs(), []);
   });
 
-  it('run on one of two fronts, whichever is quicker', async () => {
+  it('run on one of two API processes, whichever is quicker', async () => {
     const { ran, handler } = recorder();
     for (let i = 0; i < 20; i += 1) await plan(`j${i}`);
     const apiProcesses = await Promise.all(

@@ -127,7 +127,7 @@ test('an expiry that was interrupted is completed, and backups of the server no 
   assert.ok((await backups('DELETED')).includes(BackupId));
 });
 
-test('at the storage limit, the HSM is rationed, and a backup of 3 MiB is made every third day', async (t) => {
+test('at the storage limit, the HSM is rate limited, and a backup of 3 MiB is made every third day', async (t) => {
   const { ledger, host, rows } = hsm.parts;
   const [{ ClusterId, Hsms }] = (await hsm.call('DescribeClusters')).Clusters;
   assert.ok((host.status(Hsms[0].HsmId)?.fileBytes ?? 0) > 0);

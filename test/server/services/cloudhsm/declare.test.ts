@@ -17,7 +17,7 @@ const call = newCall({ commit: (change) => rows.commit(change) });
 const declare = async (Provider: string, Laws: string[] = []) =>
   declareHsmMachine.bind({ rows }, '').run({ MachineId: 'machine', Provider, Laws }, call, () => undefined);
 
-test('a provider has no control characters, and own hardware has no laws of its own', async () => {
+test('a provider has no control characters, and own hardware has no jurisdictions of its own', async () => {
   const code = 'ValidationException';
   await assert.rejects(declare('two\nlines'), { code, message: /control character/ });
   await assert.rejects(declare(OWN_HARDWARE, ['US']), { code, message: /Leave out Laws/ });

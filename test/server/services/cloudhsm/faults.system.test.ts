@@ -1,6 +1,6 @@
 /**
- * Kills of HSMs, their host, the front and the whole server: everything restarts, but attended HSMs stay
- * locked.
+ * Kills of HSMs, their host, the API process and the whole server: everything restarts, but attended HSMs
+ * stay locked.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -65,7 +65,7 @@ describe('on one server', () => {
     await hasKey(id, hsm, handle);
   });
 
-  test('HSMs of a killed host are locked, and deleting the last one requires giving it up', async () => {
+  test('HSMs of a killed host are locked, and deleting the last one requires marking it as lost', async () => {
     handle = await makeKey(id, hsm);
     killProcesses(server.pid, 'hsm-host/main');
     await user.hsmReaches(id, hsm, 'DEGRADED', /^Locked/);
@@ -153,7 +153,7 @@ describe('on one server', () => {
       assert.equal(await listed(made.id, hsm), handles.length + unconfirmed);
   });
 
-  test('HSMs continue to run while the front is restarted', async () => {
+  test('HSMs continue to run while the API process is restarted', async () => {
     const { Clusters = [] } = await user.client.send(new DescribeClustersCommand({}));
     const cluster = Clusters.find(({ Hsms = [] }) => Hsms.length > 0);
     const [active] = cluster?.Hsms ?? [];

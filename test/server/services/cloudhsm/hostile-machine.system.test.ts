@@ -194,7 +194,7 @@ test('a cluster is unattended until all of its active HSMs are attended', async 
   assert.equal((await stored()).value.wasUnattended, true);
 });
 
-test('updates of the row are rationed, except those that make the cluster less safe', async (t) => {
+test('updates of the row are rate limited, except those that make the cluster less safe', async (t) => {
   const advance = stopTime(t);
   const { lead, report, stored, commits } = await start(t, {}, [hsmId, SECOND]);
   const isLocked = async () => typeof (await stored()).value.hsms[0]?.lockedSince === 'number';
@@ -203,7 +203,7 @@ test('updates of the row are rationed, except those that make the cluster less s
     await report(flips % 2 === 0 ? LOCKED : {});
     while (commits() === flips) await turn();
   }
-  // Without the ration, the first HSM's update would come first.
+  // Without the rate limit, the first HSM's update would come first.
   await report(LOCKED);
   await report({ hsmId: SECOND, ...UNATTENDED });
   await waitFor('the mode', async () => (await stored()).value.start === 'unattended');

@@ -51,7 +51,7 @@ test('a quorum tag that the owner gave to CreateCluster is not shown', async (t)
   assert.deepEqual(tagsOf({ ...value, tags: [{ Key: QUORUM_TAG, Value: '3' }] }), []);
 });
 
-test('a machine whose updates are rationed can lose its quorum, but not gain one', async (t) => {
+test('a machine whose updates are rate limited can lose its quorum, but not gain one', async (t) => {
   const { report, reportAll, settle } = await startCluster(t);
   await reportAll(TWO);
   assert.equal(await settle(true), undefined);

@@ -1,4 +1,7 @@
-/** The refusals of the calls that give up and restore HSMs. The cluster and the repository are stand-ins. */
+/**
+ * The refusals of the calls that mark HSMs as lost and restore them. The cluster and the repository are
+ * stand-ins.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HsmError } from '../../../../src/keys/hsm/protocol/errors.ts';
@@ -47,7 +50,7 @@ test('an image that is missing from the repository, or is not a backup, is not r
   });
 });
 
-test('an HSM can be given up twice, but only if the cluster has had it', async () => {
+test('an HSM can be marked as lost twice, but only if the cluster has had it', async () => {
   await run(giveUpHsm, { HsmId: 'hsm-lost' });
   await assert.rejects(run(giveUpHsm, { HsmId: 'hsm-other' }), { code: 'CloudHsmResourceNotFoundException' });
 });
@@ -113,7 +116,7 @@ test('a new HSM needs a source of keys, and must be within the limit of its acco
     await assert.rejects(add(createHsm, { cluster: { hsms } }), { code, message });
 });
 
-test('only an unreachable host can be given up, and a cluster with another keeps its keys', async () => {
+test('only an unreachable host can be marked as lost, and a cluster with another keeps its keys', async () => {
   const ids = ['lost', 'alive'];
   const value = {
     ...cluster,

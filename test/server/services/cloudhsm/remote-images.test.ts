@@ -59,7 +59,7 @@ test('an image that does not match its hash is given to no point', async (t) => 
   assert.equal(await images.take(clusterOf('a'), undefined, () => assert.fail()), undefined);
 });
 
-test('an account that has spent its ration sends no more images, but other accounts do', async (t) => {
+test('an account that has reached its rate limit sends no more images, but other accounts do', async (t) => {
   const asked: string[] = [];
   const { fetch } = setUp(t, async (name, { hsmId }) => {
     asked.push(`${name} ${hsmId}`);

@@ -131,7 +131,7 @@ test('a changed byte in the log is detected at the start', async () => {
   assert.match(StateMessage, /^Halted/);
 });
 
-test('a lost HSM can be given up, and restored from the newest backup', async () => {
+test('a lost HSM can be marked as lost, and restored from the newest backup', async () => {
   await server.stop();
   rmSync(filesOfHsm(), { recursive: true });
   rmSync(join(server.data, 'hsm-marks', hsm));

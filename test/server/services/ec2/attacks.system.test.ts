@@ -85,7 +85,7 @@ test('another account reaches no volume, and a shared snapshot only with its key
   await refused('AttachVolume', attachment(theirs), other);
 });
 
-test('the owner of a snapshot is not listed as an outsider because another account has copied it', async () => {
+test('the owner of a snapshot is not listed as an external principal because another account has copied it', async () => {
   const KeyId = (await site.kms('CreateKey')).KeyMetadata.Arn;
   const SnapshotId = await site.snapshotOf(await site.newVolume({ Encrypted: true, KmsKeyId: KeyId }));
   const owner = KeyId.split(':')[4];

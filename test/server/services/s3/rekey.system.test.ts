@@ -130,7 +130,7 @@ test(
     assert.match((await rekey('renewed')).stdout, /: 0\. Already under the newest material: 5\./);
     const rotated = await lockholm(['seal', 'rotate', '--yes', '--data', data]);
     assert.equal(rotated.code, 0, rotated.stderr);
-    // The new front listens on another port.
+    // The new API process listens on another port.
     await server.stop();
     server = await startServer({ data });
     assert.match((await rekey('renewed')).stdout, /: 5\. Already under the newest material: 0\./);

@@ -1,4 +1,4 @@
-/** A hostile front. It runs the attacks in its arguments, and prints what each gained. */
+/** A hostile API process. It runs the attacks in its arguments, and prints what each gained. */
 import { EventEmitter, once } from 'node:events';
 import { readFileSync, rmSync, symlinkSync, watch, writeFileSync } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';

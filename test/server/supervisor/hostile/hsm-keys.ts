@@ -1,7 +1,7 @@
 /**
- * A hostile front copies the keys of an unattended cluster. It has the host approve a new HSM for a restored
- * copy of the cluster, but lets that HSM join a planted cluster first. It reads the approved key from the
- * HSM's files with the planted cluster's unlock code, and meets the copy under that identity.
+ * A hostile API process copies the keys of an unattended cluster. It has the host approve a new HSM for a
+ * restored copy of the cluster, but lets that HSM join a planted cluster first. It reads the approved key
+ * from the HSM's files with the planted cluster's unlock code, and meets the copy under that identity.
  */
 import assert from 'node:assert/strict';
 import { type KeyObject, randomBytes } from 'node:crypto';

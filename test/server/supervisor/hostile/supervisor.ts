@@ -1,6 +1,6 @@
 /**
- * The real supervisor, with the real plan of the sandbox, and a hostile front. Its arguments are a folder,
- * `server` or `node`, and the attacks. It prints the front's results as one line of JSON.
+ * The real supervisor, with the real plan of the sandbox, and a hostile API process. Its arguments are a
+ * folder, `server` or `node`, and the attacks. It prints the API process's results as one line of JSON.
  */
 import { join } from 'node:path';
 import { nextSealPath, ServerSeal } from '../../../../src/keys/seal/server-seal.ts';
@@ -35,5 +35,5 @@ const supervisor = startSupervisor({
   log: () => undefined,
 });
 process.exitCode = await supervisor.stopped;
-// The sockets that the front has intercepted are still open.
+// The sockets that the API process has intercepted are still open.
 process.exit();

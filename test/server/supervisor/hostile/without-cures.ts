@@ -6,7 +6,7 @@ import { registerHooks } from 'node:module';
 
 type Edit = readonly [file: string, cure: string, replacement: string];
 
-/** The former way to make a pair. Once the front is waiting, this lets it win the race. */
+/** The former way to make a pair. Once the API process is waiting, this lets it win the race. */
 const PAIR_BY_LISTENER = `
   const { mkdtempSync, existsSync } = process.getBuiltinModule('node:fs');
   const { createServer, createConnection } = process.getBuiltinModule('node:net');

@@ -17,7 +17,7 @@ export const provider = await startProvider(network, 'ana', 'ben');
 export const application = new Application(network, aws.endpoint);
 application.configure(aws.endpoint, await application.build());
 
-/** The colleagues work on this machine. The leaver and the intruder also make their attempts from it. */
+/** The colleagues work on this machine. The leaver and the attacker also make their attempts from it. */
 export const office = await network.startMachine('office');
 await office.run('cat > /etc/provider.pem', { input: provider.ca });
 await addProgram(office, 'xdg-open', readFileSync(join(import.meta.dirname, 'browser.sh'), 'utf8'));

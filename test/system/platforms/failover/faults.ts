@@ -19,7 +19,7 @@ import type { Site } from './site.ts';
 export interface Fault {
   /** It passes what it has measured itself to `report`. */
   readonly cause: (site: Site, ledger: Ledger, report: (remark: string) => void) => Promise<void>;
-  /** The database loses writes. The fronts then restart, so calls fail, and the log has a gap. */
+  /** The database loses writes. The API processes then restart, so calls fail, and the log has a gap. */
   readonly losesWrites?: true;
   /** It lasts longer than `store-wait`, so calls fail. Only the soak has the time for it. */
   readonly isOutage?: true;

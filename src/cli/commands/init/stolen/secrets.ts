@@ -10,8 +10,8 @@ import { recoveryFiles } from '../../../setup/recovery-folder.ts';
 import type { RestoreDraft } from '../restore-plan.ts';
 
 /**
- * Returns one line for each secret, with its remedy. A file is left out if the operator has put one on this
- * machine that differs from its copy in the recovery folder. Call it before the restore changes either.
+ * Returns one line for each secret, with its remediation. A file is left out if the operator has put one on
+ * this machine that differs from its copy in the recovery folder. Call it before the restore changes either.
  */
 export function findStolenSecrets({ settings, recovery }: RestoreDraft): readonly string[] {
   const isReplaced = (name: keyof Settings): boolean => {

@@ -41,7 +41,9 @@ export interface Completion {
   readonly ownAccounts: readonly string[];
   readonly otherAccounts: readonly string[];
   readonly status: OperatorOutput<'GetStatus'>;
-  /** The checks that have failed, each with its remedy. They do not keep the accounts from being secured. */
+  /**
+   * The checks that have failed, each with its remediation. They do not keep the accounts from being secured.
+   */
   readonly problems: readonly string[];
 }
 
@@ -114,7 +116,7 @@ export async function secureServer(
     ),
   );
   await runStep('drill', backup, async () => {
-    // A repeated promotion returns once the repository has a point with everything up to now.
+    // A repeated promotion returns once the repository has a recovery point with everything up to now.
     await promote();
     const words = drillText(plan, shareFiles);
     await runAsOperator(plan, ...words).catch((error: unknown) =>

@@ -76,9 +76,9 @@ export function quorumOfFamily(family: Family): FamilyQuorum {
 const hasHsms = ({ hsms }: ClusterRecord): boolean => hsms.length > 0;
 
 /**
- * Returns the time since which only the keeper has the cluster's unlock code, or Infinity if others may have
- * it. A restored cluster has the code of its source, so a code that any cluster has saved on a machine
- * counts.
+ * Returns the time since which only the designated holder has the cluster's unlock code, or Infinity if
+ * others may have it. A restored cluster has the code of its source, so a code that any cluster has saved on
+ * a machine counts.
  */
 function keeperSince({ quorum, start }: ClusterRecord, { clusters }: Family): number {
   const since = start === 'attended' ? quorum?.keeperSince : undefined;

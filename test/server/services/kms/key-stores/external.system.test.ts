@@ -107,7 +107,7 @@ test('the custody report gives no credit for the proxy, or for a disconnect', as
   }
 });
 
-test('a tenant gets the same notes, also for a supposed disconnect', async () => {
+test('a tenant gets the same notes, also for a simulated disconnect', async () => {
   const report = `lockholm custody report --endpoint-url ${server.endpoint} --json`;
   assert.match(await succeeds(shell(`${report} ${arn}`)), /my-external-key behind/);
   const asked = await server.custody('ask', 'operator', arn, '--what-if', 'disconnected');

@@ -1,4 +1,4 @@
-/** A kill of the front at each step of connecting and disconnecting. */
+/** A kill of the API process at each step of connecting and disconnecting. */
 
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
@@ -71,7 +71,7 @@ async function cut(
     assert.ok(error instanceof Killed, String(error));
     return true;
   } finally {
-    // A killed front loses its memory.
+    // A killed API process loses its memory.
     store.kms.stores.connections.close({ account, region, id });
   }
 }
