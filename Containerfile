@@ -10,7 +10,8 @@ RUN npm run package -- --compression 0 \
  && rm -rf release node_modules console/node_modules /root/.npm
 
 FROM docker.io/library/debian:trixie-slim
-# The home folder is not /data, because commands and shells obey its files, and the confined front can write there.
+# The home folder is not /data, because commands and shells obey its files, and the confined API process
+# can write there.
 # A new named volume takes the owner and mode of the folder on which it is mounted.
 RUN apt-get update \
  && apt-get install -y --no-install-recommends libatomic1 \

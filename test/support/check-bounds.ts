@@ -1,7 +1,7 @@
 /**
  * Makes every test of permissions a test of the custody report: a call fails if it is allowed although the
- * bounds are `never` for its caller's account, user or role. `npm test` bundles this module into the front of
- * every server.
+ * bounds are `never` for its caller's account, user or role. `npm test` bundles this module into the API
+ * process of every server.
  */
 import assert from 'node:assert/strict';
 import type { Caller, Target } from '../../src/base/aws/call.ts';

@@ -1,6 +1,7 @@
 /**
  * The `--request` option of commands that can require multi-party approval. With it, a command changes
- * nothing, and writes a request file for the custodians (the approvers) to sign.
+ * nothing, and writes a request file for the custodians (the approvers) to sign. This file also fetches the
+ * server's approval rules.
  */
 
 import { isDeepStrictEqual } from 'node:util';

@@ -1,7 +1,6 @@
 /**
  * A running server for the worked cases: people declared as docs/audit/custody-report.md has them, keys made
- * by the stock SDK, answers read from `lockholm custody`. A case of HSMs is one more `arrange` of
- * worked-cases-running.system.test.ts.
+ * by the stock SDK, answers read from `lockholm custody`.
  */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
