@@ -59,6 +59,7 @@ test('a second server on the same folder is refused with the holder of the lock'
 
 test('SIGTERM finishes requests in flight, then exits with 0', { skip: unseen }, async () => {
   const children = [...partsOf(server.pid).values()];
+  assert.equal(children.length, 3, 'the API process and both engines');
   const calls = await Promise.all(
     Array.from({ length: CALLS }, (_, i) => beginCall('CreateKey', { Description: `call ${i}` })),
   );
