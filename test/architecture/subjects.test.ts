@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { filesOfTier, tierOf } from '../../tools/test/tiers.ts';
-import { RELATED, SHARED } from '../../tools/verify/subject-tables.ts';
+import { COMMAND_CODE, RELATED, SHARED } from '../../tools/verify/subject-tables.ts';
 import {
   declaredSubjects,
   folderSubjects,
@@ -34,7 +34,19 @@ test('every source file selects a system test that is specific to it', () => {
 });
 
 test('every path in subject-tables.ts exists', () => {
-  const prefixes = [...SHARED, ...Object.entries(RELATED).flat(2)];
+  const prefixes = [
+    ...SHARED,
+    ...Object.entries(RELATED).flat(2),
+    ...Object.entries(COMMAND_CODE).flatMap(([command, code]) => [`src/cli/commands/${command}/`, ...code]),
+  ];
+  assert.deepEqual(
+    prefixes.filter((prefix) => !files.some((path) => path.startsWith(prefix))),
+    [],
+  );
+});
+
+test('every path of src/ in stages.ts exists', () => {
+  const prefixes = read('tools/verify/stages.ts').match(/(?<=')src\/[^']*/g) ?? assert.fail('no paths');
   assert.deepEqual(
     prefixes.filter((prefix) => !files.some((path) => path.startsWith(prefix))),
     [],
@@ -80,6 +92,10 @@ const SELECTIONS = [
   ['src/policy/new.ts', 'server/services/s3/policy-keys', 'server/services/s3/kill'],
   ['src/keys/pkcs11/new.ts', 'server/rotation/device', 'system/docs/iam'],
   ['src/cli/commands/recover/index.ts', 'server/recovery/with-repository', 'server/services/s3/kill'],
+  ['src/cli/setup/plan.ts', 'system/docs/kubernetes-secrets', 'server/services/s3/kill'],
+  ['src/cli/hsm-client/connect.ts', 'system/docs/hsm', 'server/services/s3/kill'],
+  ['src/cli/client/approval-signing.ts', 'system/docs/custodians', 'server/services/s3/kill'],
+  ['src/server/history/gaps.ts', 'server/recovery/gate', 'server/services/s3/kill'],
   ['docs/storage/ebs-volumes.md', 'server/services/ec2/connect', 'system/docs/iam'],
   ['README.md', 'system/docs/readme', 'system/docs/iam'],
   ['test/support/console.ts', 'console/keys', 'system/docs/iam'],

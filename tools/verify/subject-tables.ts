@@ -24,6 +24,23 @@ export const SHARED: readonly string[] = [
   'tools/release/bundle.ts',
 ];
 
+const cli = (...paths: readonly string[]) => paths.map((path) => `src/cli/${path}`);
+
+/** Maps commands to the parts of their implementation that are outside src/cli/commands/. */
+export const COMMAND_CODE: Readonly<Record<string, readonly string[]>> = {
+  account: cli('client/access-key-options', 'client/join-profiles', 'client/new-access-key'),
+  backup: cli('terminal/backup-pause'),
+  custodians: cli('client/approval-'),
+  custody: cli('client/custody-', 'installation/declarations-file', 'setup/declared-', 'setup/hosted-'),
+  hsm: cli('hsm-client/', 'terminal/file-arguments', 'terminal/secret'),
+  init: cli('installation/', 'off-site-backup/', 'setup/'),
+  key: cli('client/key-alias', 'client/key-material', 'client/named-key'),
+  'key-store': cli('hsm-client/', 'terminal/secret'),
+  login: cli('client/join-profiles', 'client/login-redirect'),
+  machine: cli('client/key-host-client', 'installation/machine-settings', 'installation/this-machine'),
+  seal: cli('client/seal-'),
+};
+
 const service = (name: string) => `src/server/services/${name}/`;
 
 /** Maps groups of tests to the code that they cover in addition to the folder that they mirror. */
@@ -71,7 +88,7 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/server/platform/audit/tenant-': [service('cloudtrail'), service('lockholm'), 'src/verify/tenant/'],
   'test/server/platform/auth/': ['src/policy/', service('iam'), service('sts')],
   'test/server/platform/bucket/': [service('s3/content')],
-  'test/server/recovery/': ['src/server/backup/'],
+  'test/server/recovery/': ['src/server/backup/', 'src/server/history/'],
   'test/server/rotation/': ['src/keys/seal/', 'src/cli/commands/seal'],
   'test/server/rotation/device': ['src/keys/pkcs11/'],
   'test/server/scrub/': ['src/server/backup/', service('s3/content')],

@@ -6,10 +6,9 @@
  *
  * - shared code, on which every server depends (`SHARED` in subject-tables.ts);
  * - the folder of src/ that the test's folder mirrors, and related code (`RELATED` in subject-tables.ts);
- * - the paths that the test declares in a comment, such as `// Subjects: src/cli/commands/key/
- *   examples/shell/`;
+ * - the paths that the test declares in a comment, such as `// Subjects: src/keys/hsm/ examples/hsm/`;
  * - the test file, the files that it imports, and all helpers that it loads;
- * - the source of the `lockholm` commands that it runs;
+ * - the source of the `lockholm` commands that it runs or declares (see `COMMAND_CODE` in subject-tables.ts);
  * - the scripts and data files that the test or a helper names.
  *
  * Pages have their own rule, so that a README.md does not count as the code beside it: see `readsPage`.
@@ -19,7 +18,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path/posix';
 import { inRoot } from '../bootstrap/project.mjs';
-import { RELATED, SHARED } from './subject-tables.ts';
+import { COMMAND_CODE, RELATED, SHARED } from './subject-tables.ts';
 
 /** The changed files, as paths from the clone's root. */
 export type Changes = readonly string[];
@@ -82,14 +81,24 @@ const commandSubjects = (file: string): readonly string[] =>
     ([, command]) => [`src/cli/commands/${command}/`, `src/cli/commands/${command}.ts`],
   );
 
-const subjectsOf = memoize((test) => [
-  ...SHARED,
-  ...folderSubjects(test),
-  ...declaredSubjects(test),
-  ...importsOf(test),
-  ...withHelpers(test),
-  ...commandSubjects(test),
-]);
+/** Adds the code outside src/cli/commands/ of each command whose folder is among the subjects. */
+const withCommandCode = (subjects: readonly string[]): readonly string[] => [
+  ...subjects,
+  ...Object.entries(COMMAND_CODE).flatMap(([command, code]) =>
+    isUnder(`src/cli/commands/${command}/`, subjects) ? code : [],
+  ),
+];
+
+const subjectsOf = memoize((test) =>
+  withCommandCode([
+    ...SHARED,
+    ...folderSubjects(test),
+    ...declaredSubjects(test),
+    ...importsOf(test),
+    ...withHelpers(test),
+    ...commandSubjects(test),
+  ]),
+);
 
 /** Whether a test or one of its helpers contains one of the texts outside comments. */
 const mentions = (test: string, ...texts: readonly string[]): boolean =>
