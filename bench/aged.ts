@@ -21,7 +21,7 @@ import { storePath } from '../src/base/files/data-files.ts';
 import { replaceFileDurably } from '../src/base/files/durable-file.ts';
 import { callOperator } from '../src/cli/client/operator-client.ts';
 import { lockholm } from '../test/support/command-line.ts';
-import { allowLoneSnapshots, startProcess, type TestServer } from '../test/support/server.ts';
+import { allowOnDemandBackups, startProcess, type TestServer } from '../test/support/server.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
 import { addCopies, scatteredName } from './copied-objects.ts';
 import { addPastCalls } from './filler.ts';
@@ -31,7 +31,7 @@ import { benchPath } from './harness/paths.ts';
 import { call, type Input, kmsRequest, s3Message, send, type Target, textIn } from './harness/requests.ts';
 import { median } from './harness/results.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 const { values } = parseArgs({
   options: {

@@ -70,7 +70,7 @@ try {
     treeCpu += cpuMicroseconds();
   }
   console.log(
-    `the tree costs the front ${(treeCpu / entries).toFixed(1)} microseconds of CPU for each entry`,
+    `the tree costs the API process ${(treeCpu / entries).toFixed(1)} microseconds of CPU for each entry`,
   );
   const usage =
     'data:text/javascript,process.on("exit", () => console.log(JSON.stringify(process.resourceUsage())))';

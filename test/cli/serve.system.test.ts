@@ -189,7 +189,7 @@ test('after a kill, the next server uses the same folder and account', async () 
   const killed = await startServer({ data });
   const accounts = async () => (await lockholm(['account', 'access-key', 'list', '--data', data])).stdout;
   const before = await accounts();
-  await killed.kill({ waitsForFront: false });
+  await killed.kill({ waitsForApiProcess: false });
   const next = await startServer({ data });
   assert.equal(await accounts(), before);
   await next.stop();

@@ -17,10 +17,10 @@ import { approvedRequest, establishCustodians, runApproved, runFile } from '../s
 import { createRootKey } from '../support/nodes.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
-import { allowLoneSnapshots, startProcess, type TestServer } from '../support/server.ts';
+import { allowOnDemandBackups, startProcess, type TestServer } from '../support/server.ts';
 import { until } from './backup/site.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 await requirePrograms('postgres');
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-node-changes-'));

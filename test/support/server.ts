@@ -30,7 +30,7 @@ export interface TestServer {
    * SIGKILL to the supervisor; resolves when it and its API process are gone. The data folder stays until
    * `stop`.
    */
-  kill(options?: { readonly waitsForFront: false }): Promise<void>;
+  kill(options?: { readonly waitsForApiProcess: false }): Promise<void>;
 }
 
 export interface ServerOptions {
@@ -57,7 +57,7 @@ const WITHOUT_CONSOLE = { LOCKHOLM_CONSOLE_LISTEN: 'off' };
 let onDemandBackups = {};
 
 /** Lets this file's servers write on-demand backups anywhere. Their sandboxes then hide no file. */
-export function allowLoneSnapshots(): void {
+export function allowOnDemandBackups(): void {
   onDemandBackups = { LOCKHOLM_ON_DEMAND_BACKUPS: '/' };
 }
 
@@ -161,7 +161,8 @@ export async function startProcess(
         return child.exitCode;
       },
       async kill(how) {
-        const apiProcess = how?.waitsForFront === false ? undefined : partsOf(child.pid ?? 0).get('front');
+        const apiProcess =
+          how?.waitsForApiProcess === false ? undefined : partsOf(child.pid ?? 0).get('front');
         child.kill('SIGKILL');
         await exited;
         // The API process writes to the data folder until it notices. A frozen one never does.

@@ -25,10 +25,10 @@ import { createRootKey, startNodes, type TestNodes } from '../support/nodes.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
-import { allowLoneSnapshots, startProcess, type TestServer } from '../support/server.ts';
+import { allowOnDemandBackups, startProcess, type TestServer } from '../support/server.ts';
 import { startWitness, verifyWithGo, witnessPrograms } from '../support/witness.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 await requirePrograms('bash', 'postgres', ...witnessPrograms);
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-verify-'));

@@ -19,7 +19,7 @@ export interface Process {
   readonly name: string;
   /** The files in src/ that it starts from, including those of its threads. */
   readonly entries: readonly string[];
-  /** What it has in clear while it works as designed. */
+  /** What it has in plaintext while it works as designed. */
   readonly secrets: string;
   /** The sensitive code that it can load. Extending this list moves a trust boundary. */
   readonly opens: readonly (keyof typeof sensitiveCode)[];
@@ -79,11 +79,11 @@ export const processes: readonly Process[] = [
     name: 'launcher',
     entries: ['base/processes/launcher.ts'],
     secrets:
-      'None. It enters [the sandbox](decisions/confinement.md), and becomes the front or the volume host.',
+      'None. It enters [the sandbox](decisions/confinement.md), and becomes the API process or the volume host.',
     opens: [],
   },
   {
-    name: 'front, with its threads, confined',
+    name: 'API process, with its threads, confined',
     entries: [
       'server/api-process/main.ts',
       'server/platform/database/sqlite/worker.ts',
@@ -162,14 +162,14 @@ export const processes: readonly Process[] = [
     name: '`lockholm serve --as volume-host`',
     entries: ['main.ts', 'cli/commands/machine/volume-host.ts', 'server/supervisor/serve-volumes.ts'],
     secrets:
-      'The pre-shared key of [its nodes](decisions/volumes.md). It starts a volume host and relays their calls to it, with data keys and blocks in clear.',
+      'The pre-shared key of [its nodes](decisions/volumes.md). It starts a volume host and relays their calls to it, with data keys and blocks in plaintext.',
     opens: [],
   },
   {
     name: '`lockholm backup drill` and `retrieve`',
     entries: ['main.ts', 'cli/commands/backup/index.ts', 'server/drill/run.ts', 'server/drill/retrieval.ts'],
     secrets:
-      "The root key, the backup key and the credentials of the backup's bucket. It is the supervisor of [a restored copy](decisions/continuous-backup.md#drills), whose front sends a drill only counts. [A retrieval](decisions/retrieval.md) also has the selected objects in clear, and a tenant's credentials.",
+      "The root key, the backup key and the credentials of the backup's bucket. It is the supervisor of [a restored copy](decisions/continuous-backup.md#drills), whose API process sends a drill only counts. [A retrieval](decisions/retrieval.md) also has the selected objects in plaintext, and a tenant's credentials.",
     opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
   },
   {

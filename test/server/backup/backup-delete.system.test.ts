@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { lockholm } from '../../support/command-line.ts';
-import { allowLoneSnapshots, startServer, type TestServer } from '../../support/server.ts';
+import { allowOnDemandBackups, startServer, type TestServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 let server: TestServer;

@@ -19,11 +19,11 @@ import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
 import { ADMIN, cloudHsmClient, HsmUser, waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
-import { allowLoneSnapshots, startServer, type TestServer } from '../../support/server.ts';
+import { allowOnDemandBackups, startServer, type TestServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { kmsClient } from '../../system/clients/environment.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 const PASSWORD = 'kmsuser-password';
 

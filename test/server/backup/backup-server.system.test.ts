@@ -15,10 +15,10 @@ import {
 } from '@aws-sdk/client-kms';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmMain } from '../../support/environment.ts';
-import { allowLoneSnapshots, startServer, type TestServer } from '../../support/server.ts';
+import { allowOnDemandBackups, startServer, type TestServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 let server: TestServer;

@@ -26,7 +26,7 @@ test('a frame of more than 2 MiB is refused', async () => {
 test('if the log cannot be read, a recovery point fails and ends its transaction', async (t) => {
   const close = t.mock.fn(ignore);
   const unreadable = new Proxy({}, { get: () => failWith(new Error('bad sector')) });
-  const store = { cut: async () => ({ rows: { close }, journal: unreadable }) };
+  const store = { readSnapshot: async () => ({ rows: { close }, journal: unreadable }) };
   await assert.rejects(snapshotInstant({ store, journal: { catchUp: ignore } } as never), /bad sector/);
   assert.equal(close.mock.callCount(), 1);
 });

@@ -55,7 +55,7 @@ export async function setUp(t: TestContext) {
     // The integrity check starts a thread for each snapshot. Tests that need it use `store` itself.
     store: { ...store, verify: async () => undefined },
     journal,
-    cut: () => snapshotInstant({ store: journal.store, journal, authenticator }),
+    readSnapshot: () => snapshotInstant({ store: journal.store, journal, authenticator }),
     node: NODE,
     deployment: singleServerBackup,
     lockholm: '0',

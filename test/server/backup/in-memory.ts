@@ -98,14 +98,14 @@ const tableNamed = (name: TableName) => ({
 export function memoryServer() {
   const commits: Row[] = [];
   const state = { time: 0, timeline: '', sealGeneration: 1 };
-  async function cut() {
+  async function readSnapshot() {
     const all = [...commits];
     const position = String(commits.length);
     const changes = [...all];
     const next = async (since?: string) =>
       since === undefined ? all.splice(0) : changes.splice(Number(since));
     return {
-      cut: { schema: 15, position, feedStart: '0', next, ledger: async () => [], close: ignore },
+      readSnapshot: { schema: 15, position, feedStart: '0', next, ledger: async () => [], close: ignore },
       unnumbered: [],
       extent: { first: 0, size: 0, lastEvent: '' },
       segments: new Set(),
@@ -118,7 +118,7 @@ export function memoryServer() {
     node: 'node',
     writer: 'node',
     lockholm: '0',
-    cut,
+    readSnapshot,
     tableNamed,
     authenticator,
     rows: memoryRows(),

@@ -25,10 +25,10 @@ import { createRootKey, startNodes } from '../../support/nodes.ts';
 import { sql, startPostgres } from '../../support/postgres.ts';
 import { killProcesses, processesOf } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { allowLoneSnapshots, startProcess, type TestServer } from '../../support/server.ts';
+import { allowOnDemandBackups, startProcess, type TestServer } from '../../support/server.ts';
 import { until } from './site.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 await requirePrograms('postgres');
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-backup-nodes-'));

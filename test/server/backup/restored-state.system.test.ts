@@ -16,12 +16,12 @@ import type { DomainDescription } from '../../../src/server/rotation/operations/
 import { credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
 import { startOidcIssuer } from '../../support/oidc-issuer.ts';
 import { processesOf } from '../../support/processes.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
+import { allowOnDemandBackups } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 import { setUp, usualParts } from './fixture.ts';
 import { filesIn, startSite, until } from './site.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 const issuer = await startOidcIssuer();
 const site = await startSite([

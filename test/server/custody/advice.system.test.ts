@@ -12,12 +12,12 @@ import { anyCaller, credentialsIn, element, succeeded } from '../../support/any-
 import { lockholmFunction, runShell } from '../../support/documents.ts';
 import { startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { allowLoneSnapshots, startServer } from '../../support/server.ts';
+import { allowOnDemandBackups, startServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { clientEnvironment, readCredentials } from '../../system/clients/environment.ts';
 import { startRunning } from './running.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 await requirePrograms('python-clients', 'bash');
 

@@ -21,7 +21,7 @@ import { RULES_ROW, rulesTable } from '../../../src/server/platform/service/cust
 import { succeeded } from '../../support/any-service.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
+import { allowOnDemandBackups } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { importing } from '../services/kms/importing.ts';
 import { s3Caller } from '../services/s3/s3-raw.ts';
@@ -37,7 +37,7 @@ import {
 } from './collected.ts';
 import { startRunning } from './running.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 const kms = await startKms();
 const folder = await temporaryFolder();

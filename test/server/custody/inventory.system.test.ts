@@ -10,11 +10,11 @@ import { tokenKinds } from '../../../src/keys/engine/protocol/binding.ts';
 import { backupFiles, dataFolderFiles, derivedKeys } from '../../../src/server/custody/records/inventory.ts';
 import { allTables } from '../../../src/server/operator/subsystems.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
+import { allowOnDemandBackups } from '../../support/server.ts';
 import { root } from '../../system/clients/environment.ts';
 import { startRunning } from './running.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 const filesIn = async (folder: string): Promise<readonly string[]> =>
   (await readdir(folder, { recursive: true, withFileTypes: true }))

@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
+import { allowOnDemandBackups } from '../../support/server.ts';
 import { commandOnly, startRunning } from './running.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
 const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };

@@ -28,11 +28,11 @@ import { SeizedFolder } from '../../../tools/tour/order/seized-folder.ts';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
+import { allowOnDemandBackups } from '../../support/server.ts';
 import { oaep } from '../../support/wrapping.ts';
 import { assertAlone, type RunningServer, reportedCells, startRunning } from './running.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 let server: RunningServer;
 before(async () => {

@@ -14,13 +14,13 @@ import { policyOf } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved, runFile } from '../../support/custodians.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { allowLoneSnapshots, startServer } from '../../support/server.ts';
+import { allowOnDemandBackups, startServer } from '../../support/server.ts';
 import { eventBytes, readFiles } from '../../system/chaos/files.ts';
 import { eventsOf } from '../operator/custodians/tenant.ts';
 import { pathTo } from '../services/s3/s3-raw.ts';
 import { openStage, underKey, until } from './stage.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 await requirePrograms('age', 'tar');
 

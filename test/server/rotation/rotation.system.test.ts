@@ -21,11 +21,11 @@ import { lockholm } from '../../support/command-line.ts';
 import { approvedRequest, establishCustodians, runFile } from '../../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { rounds } from '../../support/random.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
+import { allowOnDemandBackups } from '../../support/server.ts';
 import { startSite, until } from '../backup/site.ts';
 import { awaitRotation, sealWhen } from './commands.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 const site = await startSite();
 after(() => site[Symbol.asyncDispose]());

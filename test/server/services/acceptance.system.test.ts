@@ -34,13 +34,13 @@ import { startHypervisor } from '../../support/attestation.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { NODES_DATABASE, needsOneServer } from '../../support/one-server.ts';
 import { sql } from '../../support/postgres.ts';
-import { allowLoneSnapshots, startServer, type TestServer } from '../../support/server.ts';
+import { allowOnDemandBackups, startServer, type TestServer } from '../../support/server.ts';
 import { eventBytes } from '../../system/chaos/files.ts';
 import { ALLOW_ALL, IAM, type Sample, SECRET } from '../platform/auth/sample-requests.ts';
 import type { S3Options } from './s3/s3-raw.ts';
 import { hasDerivedSamples, samplesFor, taggedArns } from './samples.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 /** The operations that are not tried with a user without policies, and why. */
 const NOT_REFUSED: Readonly<Record<string, string>> = {

@@ -55,7 +55,7 @@ export class Victim {
   /** No child outlives the server, which is started again at once. */
   async #killServer(twice: boolean): Promise<void> {
     const children = [...partsOf(this.#server.pid).values()];
-    await this.#server.kill({ waitsForFront: false });
+    await this.#server.kill({ waitsForApiProcess: false });
     const listen = new URL(this.#server.endpoint).host;
     if (twice) await this.#startAndKill(listen);
     this.#server = await startServer({ data: this.data, listen });

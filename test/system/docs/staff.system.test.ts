@@ -18,10 +18,10 @@ import { startRunning } from '../../server/custody/running.ts';
 import { approvedRequest, establishCustodians, runFile, signedBy } from '../../support/custodians.ts';
 import { lockholmMain } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
+import { allowOnDemandBackups } from '../../support/server.ts';
 import { root } from '../clients/environment.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 // Subjects: src/server/operator/ packaging/lockholm-staff.
 await requirePrograms('systemd-socket-activate', 'ssh-keygen');

@@ -16,11 +16,11 @@ import {
   runFile,
   signedBy,
 } from '../../../support/custodians.ts';
-import { allowLoneSnapshots, startServer } from '../../../support/server.ts';
+import { allowOnDemandBackups, startServer } from '../../../support/server.ts';
 import { temporaryFolder } from '../../../support/temporary-folder.ts';
 import { eventsOf, kmsClient, newOwner } from './tenant.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 const folder = await temporaryFolder();
 const at = (name: string): string => join(folder.path, name);

@@ -29,9 +29,9 @@ import { inThisProcess, lockholm, type Outcome } from '../../../support/command-
 import { lockholmFunction, runShell, shellBlocks } from '../../../support/documents.ts';
 import { createRootKey } from '../../../support/nodes.ts';
 import { requirePrograms } from '../../../support/programs.ts';
-import { allowLoneSnapshots, startProcess, type TestServer } from '../../../support/server.ts';
+import { allowOnDemandBackups, startProcess, type TestServer } from '../../../support/server.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 await requirePrograms('bash');
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-repair-'));

@@ -13,11 +13,11 @@ import { backupFiles, dataFolderFiles } from '../../../../src/server/custody/rec
 import { lockholm } from '../../../support/command-line.ts';
 import { blockOf } from '../../../support/ebs.ts';
 import { fileNeedsOneServer } from '../../../support/one-server.ts';
-import { allowLoneSnapshots } from '../../../support/server.ts';
+import { allowOnDemandBackups } from '../../../support/server.ts';
 import { filesIn, until } from '../../backup/site.ts';
 import { startVolumeSite } from './site.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 await fileNeedsOneServer(
   'restores data folders; test/server/backup/volume-host.system.test.ts restores nodes',

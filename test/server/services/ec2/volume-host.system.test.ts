@@ -34,12 +34,12 @@ import { isTlsRefusal, NbdClient } from '../../../support/nbd-client.ts';
 import { startNodes } from '../../../support/nodes.ts';
 import { sql, startPostgres } from '../../../support/postgres.ts';
 import { postgresFolder, requirePrograms } from '../../../support/programs.ts';
-import { allowLoneSnapshots, type TestServer } from '../../../support/server.ts';
+import { allowOnDemandBackups, type TestServer } from '../../../support/server.ts';
 import { listPoolFiles, startVolumeHost } from '../../../support/volume-host.ts';
 import { until } from '../../backup/site.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 await requirePrograms('postgres', 'nbdcopy');
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-volume-host-'));

@@ -16,12 +16,12 @@ import { lockholm } from '../../../support/command-line.ts';
 import { freeAddress } from '../../../support/free-address.ts';
 import { fileNeedsOneServer } from '../../../support/one-server.ts';
 import { requirePrograms } from '../../../support/programs.ts';
-import { allowLoneSnapshots, startServer } from '../../../support/server.ts';
+import { allowOnDemandBackups, startServer } from '../../../support/server.ts';
 import { createToken } from '../../../support/tokens.ts';
 import { fleetHealth, xksCaller } from '../../../support/xks.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 await fileNeedsOneServer('uses --devices; nodes.system.test.ts has the proxy on nodes');
 await requirePrograms('softhsm2-util');

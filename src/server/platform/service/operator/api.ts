@@ -11,8 +11,10 @@ import type { OperatorOperation } from './operation.ts';
  *     declare module '.../platform/service/operator/api.ts' {
  *       interface OperatorApi extends ApiOf<typeof operatorOperations> {}
  *     }
+ *
+ * @public Those declarations extend this interface only if it is exported.
  */
-interface OperatorApi extends Record<never, never> {}
+export interface OperatorApi extends Record<never, never> {}
 
 /** The entries for a function that returns a list of operations. */
 export type ApiOf<List extends (started: never) => readonly OperatorOperation[]> = {

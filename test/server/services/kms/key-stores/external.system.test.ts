@@ -13,13 +13,13 @@ import { lockholmFunction, runShell, shellBlocks } from '../../../../support/doc
 import { programEnvironment } from '../../../../support/environment.ts';
 import { freeAddress } from '../../../../support/free-address.ts';
 import { needsOneServer } from '../../../../support/one-server.ts';
-import { allowLoneSnapshots, startServer } from '../../../../support/server.ts';
+import { allowOnDemandBackups, startServer } from '../../../../support/server.ts';
 import { temporaryFolder } from '../../../../support/temporary-folder.ts';
 import { certificateFor, FakeProxy } from '../../../../support/xks-proxy.ts';
 import { until } from '../../../backup/site.ts';
 import { commandOnly, type RunningServer, startRunning } from '../../../custody/running.ts';
 
-allowLoneSnapshots();
+allowOnDemandBackups();
 
 const proxy = new FakeProxy(certificateFor('localhost'));
 const folder = await temporaryFolder();
