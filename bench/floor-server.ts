@@ -9,9 +9,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { join } from 'node:path';
 import { GCM_NONCE_SIZE } from '../src/base/crypto/gcm.ts';
 import { assertDefined } from '../src/base/ids.ts';
+import { release } from '../src/base/release-buffer.ts';
 import { createBodyDigester } from '../src/server/services/s3/content/digests.ts';
 import { CHUNK_SIZE } from '../src/server/services/s3/envelope/layout.ts';
-import { release } from '../src/server/services/s3/envelope/release.ts';
 
 const [port, folder = ''] = process.argv.slice(2);
 const key = generateKeySync('aes', { length: 256 });

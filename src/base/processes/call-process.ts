@@ -21,6 +21,11 @@ const HUNG_MS = 60_000;
  * hangs.
  */
 const LOADING_MS = 20_000;
+/**
+ * The child moves large buffers. Without both flags, V8 marks the whole heap each time a few dozen MiB of
+ * buffers have been allocated. Recheck the flags with `npm run bench -- production` after an upgrade of Node.
+ */
+const HEAP_FLAGS = ['--external-memory-accounted-in-global-limit', '--initial-old-space-size=128'];
 
 /** The parent's end. It starts the child process at the first call, and again after the child has ended. */
 export class CallProcess {
@@ -37,7 +42,7 @@ export class CallProcess {
    */
   constructor(program: string, settings: object) {
     this.#start = () => {
-      const child = spawn(process.execPath, hardened([program]), {
+      const child = spawn(process.execPath, hardened([...HEAP_FLAGS, program]), {
         serialization: 'advanced',
         stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       });

@@ -4,6 +4,7 @@ import { createHash, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
 import { derive, kdfLabel, type Label } from '../../../base/crypto/kdf.ts';
 import { randomBytes } from '../../../base/crypto/random.ts';
+import { release } from '../../../base/release-buffer.ts';
 import type { BackupKey } from '../../../keys/seal/state.ts';
 
 export const MAGIC = Buffer.from('LHB\x01');
@@ -127,16 +128,28 @@ export class RepositoryCipher {
       return bytes;
     };
     let index = 0;
-    const encryptChunk = (chunk: Buffer, isLast: boolean): Buffer => {
-      const { ciphertext, tag } = gcmEncrypt(key, nonceOf(index++, isLast), aad, chunk);
-      return hashed(ciphertext, tag);
+    const encryptChunk = (plaintext: Buffer, isLast: boolean): Buffer => {
+      const { ciphertext, tag } = gcmEncrypt(key, nonceOf(index++, isLast), aad, plaintext);
+      const stored = hashed(ciphertext, tag);
+      release(ciphertext);
+      return stored;
     };
     yield hashed(header);
-    let rest: Buffer = NONE;
+    // A full chunk is encrypted only when more input follows, because the last chunk has a different nonce.
+    const chunk = Buffer.allocUnsafe(CHUNK_SIZE);
+    let size = 0;
     for await (const bytes of file)
-      for (rest = Buffer.concat([rest, bytes]); rest.length > CHUNK_SIZE; rest = rest.subarray(CHUNK_SIZE))
-        yield encryptChunk(rest.subarray(0, CHUNK_SIZE), false);
-    yield encryptChunk(rest, true);
+      for (let at = 0; at < bytes.length; ) {
+        if (size === CHUNK_SIZE) {
+          yield encryptChunk(chunk, false);
+          size = 0;
+        }
+        const part = bytes.subarray(at, at + CHUNK_SIZE - size);
+        chunk.set(part, size);
+        size += part.length;
+        at += part.length;
+      }
+    yield encryptChunk(chunk.subarray(0, size), true);
     const padded = Buffer.from(outline().padEnd(outlineSize(objectKey)));
     if (padded.length > outlineSize(objectKey)) throw new RangeError('the outline is too long');
     yield hashed(padded);

@@ -20,8 +20,6 @@ export interface BucketOptions extends Partial<RetryLimits> {
    * MiB.
    */
   readonly uploadMemory?: number | undefined;
-  /** Whether to omit Content-MD5, which costs CPU time, until the store rejects an upload without it. */
-  readonly hasMd5OnDemand?: boolean;
   /** Called repeatedly while a large body is being sent or received. */
   readonly progress?: () => void;
 }
@@ -60,10 +58,9 @@ export class BucketClient {
 
   constructor(
     settings: BucketSettings,
-    { uploadMemory = 128 * 1024 ** 2, hasMd5OnDemand = false, progress, ...limits }: BucketOptions = {},
+    { uploadMemory = 128 * 1024 ** 2, progress, ...limits }: BucketOptions = {},
   ) {
     this.#transport = new Transport(settings, { ...defaultLimits, ...limits }, progress);
-    this.#transport.sendsMd5 = !hasMd5OnDemand;
     this.#budget = new PartBudget(uploadMemory);
     this.url = this.#transport.url;
   }

@@ -94,10 +94,11 @@ export interface BucketRequest {
 export class Transport {
   /**
    * Whether each PUT has a Content-MD5 header. A bucket with default retention requires a checksum (S3 API
-   * reference, "PutObject"), and MD5 is the only one that every store accepts, including for parts. If this
-   * is false, it becomes true when a PUT fails with status 400.
+   * reference, "PutObject"), and MD5 is the only one that every store accepts, including for parts. MD5 costs
+   * CPU time, so it is sent only after a PUT has failed with status 400. The signed SHA-256 protects the body
+   * in either case.
    */
-  sendsMd5 = true;
+  #sendsMd5 = false;
   /**
    * Whether a response has contained a version id. If so, the bucket keeps deleted objects as old versions.
    */
@@ -184,7 +185,7 @@ export class Transport {
     request: BucketRequest,
     followsRegion = this.#settings.region === null,
   ): Promise<IncomingMessage> {
-    const lacksMd5 = request.method === 'PUT' && !this.sendsMd5;
+    const lacksMd5 = request.method === 'PUT' && !this.#sendsMd5;
     const access = await this.#loadAccess();
     const reply = await this.#exchange(request, access);
     const status = reply.statusCode ?? 0;
@@ -203,8 +204,8 @@ export class Transport {
     const answer = printable(`${status} ${code} ${message}`.trim().slice(0, 300));
     if (TRANSIENT_STATUS.includes(status) || TRANSIENT_CODES.includes(code)) throw new Error(answer);
     if (status === 400 && lacksMd5) {
-      this.sendsMd5 = true;
-      throw new Error(answer);
+      this.#sendsMd5 = true;
+      return this.send(request, followsRegion);
     }
     throw new BucketError(
       'refused',
@@ -304,7 +305,7 @@ export class Transport {
         headers: {
           ...request.headers,
           ...((method === 'PUT' || method === 'POST') && { 'Content-Length': body.size }),
-          ...(method === 'PUT' && this.sendsMd5 && { 'Content-MD5': body.md5 }),
+          ...(method === 'PUT' && this.#sendsMd5 && { 'Content-MD5': body.md5 }),
           'X-Amz-Content-Sha256': body.sha256,
         },
       },

@@ -4,10 +4,11 @@
  * Large buffers are fast, but a client that stops reading keeps its buffers in use. When the downloads of
  * this process exceed the budget, callers that use more than their fair share read only one chunk at a time.
  */
+
+import { release } from '../../../../base/release-buffer.ts';
 import { MemoryShares } from '../../../../base/scheduling/memory-shares.ts';
 import { currentParty } from '../../../../base/scheduling/party.ts';
 import { HEADER_SIZE, MANIFEST_MAX, SEALED_CHUNK_SIZE } from './layout.ts';
-import { release } from './release.ts';
 
 /** The number of chunks per read at full speed. */
 const FULL_BATCH = 16;

@@ -5,13 +5,13 @@
  */
 import { Gmac } from '../../../../base/crypto/gcm.ts';
 import { randomBytes } from '../../../../base/crypto/random.ts';
+import { release } from '../../../../base/release-buffer.ts';
 import type { ObjectBinding } from './binding.ts';
 import { ChunkSealer } from './chunk-sealer.ts';
 import { CHUNK_SIZE, encodeHeader, SALT_SIZE } from './layout.ts';
 import { encodeManifest, type Manifest } from './manifest.ts';
 import type { ObjectKey } from './object-key.ts';
 import { PACKED_MAX } from './pack-location.ts';
-import { release } from './release.ts';
 import type { Sink } from './sealed-bytes.ts';
 
 /** The number of bytes per write. */

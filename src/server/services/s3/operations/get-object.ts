@@ -1,6 +1,6 @@
+import { release } from '../../../../base/release-buffer.ts';
 import type { Content, Range } from '../envelope/content.ts';
 import { countDownload } from '../envelope/read-buffers.ts';
-import { release } from '../envelope/release.ts';
 import { operation } from '../operation.ts';
 import { answerObjectRead } from './shared/answer-object-read.ts';
 import {

@@ -63,7 +63,7 @@ export class ContentBucket {
    */
   constructor(settings: BucketSettings, folder: string, uploadMemory?: number) {
     this.settings = settings;
-    this.client = new BucketClient(settings, { uploadMemory, hasMd5OnDemand: true });
+    this.client = new BucketClient(settings, { uploadMemory });
     this.#staging = new Staging(folder, 16 * MIB);
   }
 

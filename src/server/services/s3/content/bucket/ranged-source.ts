@@ -5,11 +5,12 @@
  * Only the first chunk of each response is read ahead. The rest stays in the connection until `fill` needs
  * it, so a large range does not take more memory.
  */
+
+import { release } from '../../../../../base/release-buffer.ts';
 import type { BucketClient } from '../../../../platform/bucket/client.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
 import type { Range } from '../../envelope/content.ts';
 import { altered, missing } from '../../envelope/object-errors.ts';
-import { release } from '../../envelope/release.ts';
 import type { Source } from '../../envelope/sealed-bytes.ts';
 
 /** Serves a read from the prefetched range that continues at its position, or else from its own GET. */

@@ -4,6 +4,7 @@
  */
 import { backupBytesOf } from '../../../../../base/aws/bulk-work.ts';
 import { assertDefined } from '../../../../../base/ids.ts';
+import { release } from '../../../../../base/release-buffer.ts';
 import type { Reservation } from '../../../../platform/api/ledger.ts';
 import { incompleteBody } from '../../../../platform/api/rest-xml/error.ts';
 import type { Payload } from '../../../../platform/api/rest-xml/payload.ts';
@@ -21,7 +22,6 @@ import type { Checksum, Manifest } from '../../envelope/manifest.ts';
 import { ObjectKey } from '../../envelope/object-key.ts';
 import { opaqueEtag, type Wrap, wrapByCustomer } from '../../envelope/object-keys.ts';
 import { PACKED_MAX } from '../../envelope/pack-location.ts';
-import { release } from '../../envelope/release.ts';
 import { endStream, startStream } from '../../envelope/sealed-file.ts';
 import { innerSize, sealInner } from '../../envelope/two-layers.ts';
 import { type BodyChecks, checkDigests, digestsFor } from '../body-checksums.ts';
