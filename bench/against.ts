@@ -106,8 +106,11 @@ async function alternate(title: string, now: Subject, then: Subject, { rounds, s
   return measurePairs(title, rounds, now, then, rate);
 }
 
-/** Swaps the order in each pair, so that a machine that is slowing down favours neither build. */
-async function measurePairs<T>(
+/**
+ * Returns the figure of `now` divided by that of `then`, for each pair of turns. It swaps the order in each
+ * pair, so that a machine that is slowing down favours neither build.
+ */
+export async function measurePairs<T>(
   title: string,
   rounds: number,
   now: T,

@@ -19,6 +19,7 @@ const benchmarks: NamedPrograms = {
   nodes: { file: 'bench/nodes.ts', about: 'the CPU time of calls on SQLite and on nodes' },
   order: { file: 'bench/order.ts', about: 'a legal order over much data' },
   organization: { file: 'bench/aws-organization.ts', about: 'reading 50 AWS accounts' },
+  production: { file: 'bench/production.ts', about: 'the AWS CLI with TLS, SSE-KMS and each kind of backup' },
   restore: { file: 'bench/restore.ts', about: 'restoring a million calls' },
   retrieve: { file: 'bench/retrieve.ts', about: 'getting one object among a million back from the backup' },
   scrub: { file: 'bench/scrub.ts', about: 'the cost of the scrub on a busy server' },

@@ -1,7 +1,6 @@
 /** npm run bench: see harness/options.ts. */
 
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { availableParallelism, cpus, release, type as systemType } from 'node:os';
 import { buildCommit, type Comparison, compareGroup, compareStarts, renderComparison } from './against.ts';
 import { custody } from './groups/custody.ts';
 import { flood } from './groups/flood.ts';
@@ -23,7 +22,7 @@ import { volumes } from './groups/volumes.ts';
 import { xks } from './groups/xks.ts';
 import { type Choices, type Options, readOptions, UsageError, usage } from './harness/options.ts';
 import { benchPath } from './harness/paths.ts';
-import type { Report, Table } from './harness/results.ts';
+import { currentMachine, type Report, type Table } from './harness/results.ts';
 import { logProgress, Workbench } from './harness/workbench.ts';
 import { renderReport } from './render.ts';
 import { measureGroup } from './rounds.ts';
@@ -65,12 +64,7 @@ const measureAll = async (bench: Workbench): Promise<Report> => {
   const { seconds, rounds } = bench.options;
   return {
     date: new Date().toISOString(),
-    machine: {
-      cpu: cpus()[0]?.model ?? 'unknown processor',
-      cores: availableParallelism(),
-      system: `${systemType()} ${release()}`,
-      node: process.versions.node,
-    },
+    machine: currentMachine(),
     options: { seconds, rounds },
     firstAnswerSeconds: bench.firstAnswerSeconds,
     skipped: bench.skipped,

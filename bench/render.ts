@@ -87,13 +87,16 @@ const renderTable = (table: Table): string => {
   ].join('\n');
 };
 
+export const renderMachine = ({ cpu, cores, system, node }: Report['machine']): string =>
+  `${cpu}, ${cores} cores, ${system}, Node ${node}; load on the same machine.`;
+
 /** Returns the whole report: the machine, the tables, startup times and skipped contenders. */
 export const renderReport = ({ machine, options, firstAnswerSeconds, skipped, tables }: Report): string => {
   const starts = Object.entries(firstAnswerSeconds).map(
     ([name, seconds]) => `${name} ${seconds.toFixed(2)} s`,
   );
   return [
-    `${machine.cpu}, ${machine.cores} cores, ${machine.system}, Node ${machine.node}; load on the same machine.`,
+    renderMachine(machine),
     `Medians of ${options.rounds} rounds of ${options.seconds} s; max is over all rounds.\n`,
     ...tables.map((table) => `${renderTable(table)}\n`),
     `From start to first answer: ${starts.join(', ')}`,

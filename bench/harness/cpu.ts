@@ -44,9 +44,14 @@ export const cpuSeconds = (...roots: readonly number[]): number | undefined => {
   return ticks / TICKS_PER_SECOND;
 };
 
+/** Returns the peak resident memory of a process since its start. */
+export function peakMibOfProcess(pid: number): number {
+  const peak = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'));
+  return Math.round(Number(peak?.[1]) / 1024);
+}
+
 /** Returns the peak resident memory of the largest child of the supervisor, which is the front. */
 export function peakMib(pid: number): number {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ');
-  const peaks = children.map((child) => /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${child}/status`, 'utf8')));
-  return Math.round(Math.max(...peaks.map((peak) => Number(peak?.[1]))) / 1024);
+  return Math.max(...children.map(Number).map(peakMibOfProcess));
 }

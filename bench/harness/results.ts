@@ -1,4 +1,5 @@
 /** Summarizes the rounds as medians, and as ratios to the yardstick in the same round. */
+import { availableParallelism, cpus, release, type as systemType } from 'node:os';
 import type { Measurement } from './measure.ts';
 import type { OperationName } from './options.ts';
 
@@ -46,6 +47,13 @@ export interface Report {
   readonly skipped: Readonly<Record<string, string>>;
   readonly tables: readonly Table[];
 }
+
+export const currentMachine = (): Report['machine'] => ({
+  cpu: cpus()[0]?.model ?? 'unknown processor',
+  cores: availableParallelism(),
+  system: `${systemType()} ${release()}`,
+  node: process.versions.node,
+});
 
 /**
  * Returns the value below which `share` (0 to 1) of the values lie, interpolated linearly; 0 for an empty

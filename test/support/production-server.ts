@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import type { LookupFunction } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -22,19 +22,31 @@ export interface ProductionServer {
   readonly ca: string;
   /** What `init` printed. */
   readonly summary: string;
+  /** The process ID of the supervisor. A restart changes it. */
+  readonly pid: number;
   /** Runs an operator's command on this server. The words are separated by spaces. */
   run(line: string): Promise<Outcome>;
   restart(): Promise<void>;
   stop(): Promise<void>;
 }
 
+interface ProductionOptions {
+  /** The main file of another release. */
+  readonly program?: string;
+  /** If false, the backup that `init` always sets up is removed from the settings before the start. */
+  readonly hasBackup?: boolean;
+}
+
 /** Runs `init` with these flags, which MUST include `--public-url`, and starts the server. */
-export async function startProductionServer(flags: string): Promise<ProductionServer> {
+export async function startProductionServer(
+  flags: string,
+  { program = lockholmMain, hasBackup = true }: ProductionOptions = {},
+): Promise<ProductionServer> {
   const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-production-')));
   const config = join(cwd, 'server/lockholm.yaml');
   const data = join(cwd, 'server/data');
   const credentialsFile = join(cwd, 'safe/credentials');
-  const command = (line: string) => lockholm(line.split(' '), { cwd, env: { HOME: cwd } });
+  const command = (line: string) => lockholm(line.split(' '), { cwd, env: { HOME: cwd }, program });
   const run = (line: string) => command(`${line} --config ${config}`);
   const succeeds = async (running: Promise<Outcome>) => {
     const { code, stdout, stderr } = await running;
@@ -47,11 +59,14 @@ export async function startProductionServer(flags: string): Promise<ProductionSe
         `--admin-listen 127.0.0.1:0 --console-listen off ${flags}`,
     ),
   );
+  if (!hasBackup) writeFileSync(config, readFileSync(config, 'utf8').replace(/^backup: .*\n/m, ''));
+  let pid = 0;
   const start = async () => {
-    const child = spawn(process.execPath, [lockholmMain, 'serve', '--config', config], {
+    const child = spawn(process.execPath, [program, 'serve', '--config', config], {
       env: programEnvironment,
       stdio: 'ignore',
     });
+    pid = child.pid ?? 0;
     const closed = once(child, 'close');
     const end = async () => {
       child.kill();
@@ -70,6 +85,9 @@ export async function startProductionServer(flags: string): Promise<ProductionSe
     credentials: readCredentials(credentialsFile),
     ca: readFileSync(authorityPath(data), 'utf8'),
     summary,
+    get pid() {
+      return pid;
+    },
     run,
     async restart() {
       await end();

@@ -48,6 +48,25 @@ test('keys, names and objects match the vectors', async () => {
   }
 });
 
+test('a file round-trips and gives the same object, however its input is split', async () => {
+  const salt = Buffer.from(vectors.salt, 'hex');
+  const encrypt = (parts: Iterable<Buffer>) => buffer(cipher.encrypt('ranges/1', parts, () => '', salt));
+  function* split(file: Buffer, partSize: number): Generator<Buffer> {
+    for (let at = 0; at < file.length; at += partSize) {
+      yield file.subarray(at, at + partSize);
+      yield Buffer.alloc(0);
+    }
+  }
+  const boundaries = [CHUNK_SIZE, 2 * CHUNK_SIZE].flatMap((size) => [size - 1, size, size + 1]);
+  for (const size of [0, 1, ...boundaries, 3 * CHUNK_SIZE + 7]) {
+    const file = randomBytes(size);
+    const object = await encrypt([file]);
+    assert.ok(decrypt('ranges/1', object)?.equals(file), `${size} bytes`);
+    for (const partSize of [1000, CHUNK_SIZE / 2, ...boundaries])
+      assert.ok(object.equals(await encrypt(split(file, partSize))), `${size} bytes in parts of ${partSize}`);
+  }
+});
+
 test('an object that is renamed, reordered or cut at a chunk does not decrypt', async () => {
   const object = await buffer(cipher.encrypt('ranges/1', [randomBytes(3 * CHUNK_SIZE)], () => ''));
   const layout = new Layout('ranges/1', object.length);

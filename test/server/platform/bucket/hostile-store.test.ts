@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -16,7 +17,7 @@ async function open(
   t: TestContext,
   listener: RequestListener,
   stallMs = 10_000,
-  { scheme = 'http', ca = null as string | null } = {},
+  { scheme = 'http', ca = null as string | null, attempts = 2 } = {},
 ): Promise<BucketClient> {
   const server = createServer(listener);
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -30,7 +31,7 @@ async function open(
     credentials: null,
     proxies: NO_PROXIES,
   };
-  return new BucketClient(settings, { stallMs, attempts: 2 });
+  return new BucketClient(settings, { stallMs, attempts });
 }
 
 test('a store that never answers, or sends single bytes, is unavailable', async (t) => {
@@ -98,6 +99,32 @@ test('a missing bucket is not mistaken for a missing object', async (t) => {
 
 test('a store that ignores conditional writes is refused', async (t) => {
   await assert.rejects((await open(t, (_, reply) => reply.end())).checkAccess(), /ignores If-None-Match/);
+});
+
+test('a store that demands Content-MD5 gets it within one attempt, and from then on', async (t) => {
+  const body = Buffer.from('content');
+  const md5 = hash('md5', body, 'base64');
+  const received: unknown[] = [];
+  const demandMd5: RequestListener = async (request, reply) => {
+    const header = request.headers['content-md5'];
+    received.push(header);
+    const isValid = header === hash('md5', await buffer(request), 'base64');
+    reply.writeHead(isValid ? 200 : 400).end();
+  };
+  const bucket = await open(t, demandMd5, 10_000, { attempts: 1 });
+  await bucket.put('a', body);
+  await bucket.put('b', body);
+  assert.deepEqual(received, [undefined, md5, md5]);
+});
+
+test('an upload that is also rejected with Content-MD5 is not repeated again', async (t) => {
+  let requests = 0;
+  const bucket = await open(t, (_, reply) => {
+    requests++;
+    reply.writeHead(400).end();
+  });
+  await assert.rejects(bucket.put('a', Buffer.from('content')), { code: 'refused' });
+  assert.equal(requests, 2);
 });
 
 test('URLs and endpoints are checked', () => {

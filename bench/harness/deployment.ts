@@ -1,0 +1,96 @@
+/** A server as `lockholm init` deploys it, with TLS and a bucket that uses SSE-KMS, and its stock clients. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { KMS } from '@aws-sdk/client-kms';
+import { S3 } from '@aws-sdk/client-s3';
+import { callOperator } from '../../src/cli/client/operator-client.ts';
+import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
+import type { BucketSettings } from '../../src/server/platform/bucket/settings.ts';
+import { bucketFlags } from '../../test/support/buckets.ts';
+import { freeAddress } from '../../test/support/free-address.ts';
+import { createBackoff } from '../../test/support/polling.ts';
+import { processesOf } from '../../test/support/processes.ts';
+import { sdkSettings, startProductionServer } from '../../test/support/production-server.ts';
+import { python } from '../../test/system/clients/environment.ts';
+import { peakMibOfProcess } from './cpu.ts';
+
+export const BUCKET = 'bench';
+
+export interface Deployment {
+  /** The supervisor, which is the ancestor of all the server's processes. */
+  readonly pid: number;
+  readonly s3: S3;
+  /** Runs `aws s3 cp` with default settings. */
+  copy(from: string, to: string, signal: AbortSignal): Promise<void>;
+  /** Resolves when the backup, if there is one, has all content. Rejects if the backup reports a problem. */
+  waitForBackup(): Promise<void>;
+  /** Returns the peak resident memory of the backup process since its start, or undefined without a backup. */
+  backupPeakMib(): number | undefined;
+}
+
+/** Starts the server whose main file is `program`, and registers its cleanup with `closing`. */
+export async function deploy(
+  closing: AsyncDisposableStack,
+  program: string,
+  backup: 'none' | 'directory' | BucketSettings,
+): Promise<Deployment> {
+  const address = await freeAddress();
+  const endpoint = `https://${address}`;
+  const flags = ['--public-url', endpoint, '--listen', address];
+  if (typeof backup === 'object') flags.push('--backup', backup.url, ...bucketFlags('backup', backup));
+  const hasBackup = backup !== 'none';
+  const server = await startProductionServer(flags.join(' '), { program, hasBackup });
+  closing.defer(server.stop);
+  const backupStatus = async () => (await callOperator(server.data, 'GetStatus', {})).Backup;
+  assert.equal((await backupStatus()).Repository !== undefined, hasBackup);
+
+  const settings = sdkSettings(endpoint, server.ca, server.credentials);
+  const s3 = closing.adopt(new S3(settings), (client) => client.destroy());
+  const kms = closing.adopt(new KMS(settings), (client) => client.destroy());
+  const { KeyMetadata } = await kms.createKey({});
+  const encryption = { SSEAlgorithm: 'aws:kms', KMSMasterKeyID: KeyMetadata?.Arn } as const;
+  await s3.createBucket({ Bucket: BUCKET });
+  await s3.putBucketEncryption({
+    Bucket: BUCKET,
+    ServerSideEncryptionConfiguration: { Rules: [{ ApplyServerSideEncryptionByDefault: encryption }] },
+  });
+  const env = {
+    AWS_ACCESS_KEY_ID: server.credentials.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: server.credentials.secretAccessKey,
+    AWS_DEFAULT_REGION: settings.region,
+    AWS_ENDPOINT_URL: endpoint,
+    AWS_CA_BUNDLE: authorityPath(server.data),
+    AWS_CONFIG_FILE: '/dev/null',
+    AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
+  };
+
+  return {
+    pid: server.pid,
+    s3,
+    async copy(from, to, signal) {
+      // The `aws` script of the tests would hand the command to their long-lived Python, if they are running.
+      await promisify(execFile)(python, ['-m', 'awscli', 's3', 'cp', '--no-progress', from, to], {
+        env,
+        signal,
+      });
+    },
+    async waitForBackup() {
+      if (!hasBackup) return;
+      const since = Date.now();
+      // A new key starts a recovery point at once. Otherwise, the next one could be five seconds away.
+      await kms.createKey({});
+      for (const pause = createBackoff(); ; await pause()) {
+        const { Problem, NewestPoint = '', IncompletePoints } = await backupStatus();
+        if (Problem !== undefined) throw new Error(`The backup has failed: ${Problem}`);
+        if (Date.parse(NewestPoint) >= since && IncompletePoints === 0) return;
+      }
+    },
+    backupPeakMib() {
+      if (!hasBackup) return undefined;
+      const [pid] = processesOf(server.pid, 'backup/repository/main');
+      assert.ok(pid !== undefined, 'The backup process is not running.');
+      return peakMibOfProcess(pid);
+    },
+  };
+}
