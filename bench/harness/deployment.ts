@@ -25,7 +25,9 @@ export interface Deployment {
   copy(from: string, to: string, signal: AbortSignal): Promise<void>;
   /** Resolves when the backup, if there is one, has all content. Rejects if the backup reports a problem. */
   waitForBackup(): Promise<void>;
-  /** Returns the peak resident memory of the backup process since its start, or undefined without a backup. */
+  /**
+   * Returns the peak resident memory of the backup process since its start, or undefined without a backup.
+   */
   backupPeakMib(): number | undefined;
 }
 
