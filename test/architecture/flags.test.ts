@@ -63,9 +63,9 @@ test('only code that serves many commands asserts the type of their options', ()
   assert.deepEqual(
     filesWhere((code) => /\.opts(?:WithGlobals)?(?:<|\(\) as )/.test(code)),
     [
+      'src/cli/client/id-arguments.ts',
       'src/cli/commands/backup/bucket.ts',
       'src/cli/hsm-client/profile-defaults.ts',
-      'src/cli/client/id-arguments.ts',
     ],
   );
 });

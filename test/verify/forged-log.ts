@@ -21,8 +21,9 @@ export const SERVER = randomUUID();
 export const LOG = randomUUID();
 export const ACCOUNT = '111111111111';
 const origin = `lockholm/${SERVER}/${LOG}`;
-export const { privateKey } = generateKeyPairSync('ed25519');
-const rawKey = publicKey.export({ format: 'der', type: 'spki' }).subarray(-32);
+const keyPair = generateKeyPairSync('ed25519');
+export const { privateKey } = keyPair;
+const rawKey = keyPair.publicKey.export({ format: 'der', type: 'spki' }).subarray(-32);
 
 export const keyOf = (name: string) => verifierKey('log', name, rawKey);
 export function signedNote(checkpoint: Checkpoint): string {

@@ -52,7 +52,7 @@ test('commands print only through the escaping functions', () => {
     name.endsWith('.ts'),
   );
   const printing = files.filter((name) =>
-    /\bconsole\.(?!ts')/.test(readFileSync(join(folder, name), 'utf8')),
+    /\bconsole\.(?!ts')\w/.test(readFileSync(join(folder, name), 'utf8')),
   );
   assert.deepEqual(printing.sort(), ['terminal/failure.ts', 'terminal/output.ts']);
 });

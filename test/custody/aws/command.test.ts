@@ -70,9 +70,9 @@ test("other commands load neither this one's code nor AWS's SDK", () => {
   ]);
   assert.deepEqual(parseFile('cli/commands/custody/aws/options.ts').always, [
     'commander',
+    'cli/program/program.ts',
     'cli/terminal/options.ts',
     'cli/terminal/path-argument.ts',
-    'cli/program/program.ts',
   ]);
 });
 

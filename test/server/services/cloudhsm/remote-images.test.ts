@@ -85,6 +85,6 @@ test('keys in a device do not count as backed up', (t) => {
   const { images } = setUp(t, () => assert.fail());
   assert.equal(
     images.whyNotBackedUp({ ...clusterOf('a'), device: 'token' }),
-    'The keys are only in the device token.',
+    'The keys are only in the hardware HSM token.',
   );
 });
