@@ -8,7 +8,10 @@ import type { AssumptionCause, Basis, Fact, FactWithoutBasis } from './facts.ts'
 export const withBasis = (basis: Basis, ...facts: readonly FactWithoutBasis[]): readonly Fact[] =>
   facts.map((fact) => ({ ...fact, basis }) as Fact);
 
-/** The basis of a fact from the server's records. `entry` identifies the record. */
+/**
+ * The basis of a fact from the server's records: the audit log (`journal`), the recorded history of a key's
+ * material (`lineage`), or the database (`store`). `entry` identifies the record.
+ */
 export const recorded = (place: 'journal' | 'lineage' | 'store', entry?: string): Basis => ({
   basis: 'recorded',
   in: place,

@@ -42,7 +42,8 @@ export async function s3(request: S3Request, options?: CallOptions): Promise<S3R
 export async function sendToS3(request: S3Request, options?: CallOptions): Promise<Response> {
   const { method, headers = {}, body } = request;
   const content = typeof body !== 'object' || body instanceof ArrayBuffer ? body : writeXml(...body);
-  // In the POST that completes an upload, this header would be the checksum of the whole object.
+  // Only a PUT gets a checksum of its body. In the POST that completes a multipart upload, S3 would take the
+  // header for the checksum of the whole object.
   const checksum = method === 'PUT' &&
     content !== undefined && { 'x-amz-checksum-sha256': await sha256(content) };
   return send(

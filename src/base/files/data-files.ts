@@ -4,15 +4,20 @@
  */
 import { join } from 'node:path';
 
+/** The folder of the journal, which is the storage layer of the audit log. */
 export const JOURNAL_FOLDER = 'journal';
 /**
- * The folder with the tiles of the audit log's Merkle tree, on a single server
+ * The folder with the tiles (blocks of hashes) of the audit log's Merkle tree, on a single server
  * (docs/internals/formats/log-tree.md).
  */
 export const TILES_FOLDER = 'tiles';
 
+/** The SQLite database of a single server. */
 export const storePath = (data: string): string => join(data, 'lockholm.db');
-/** A token that commands present to read the audit log. The file exists while a node on PostgreSQL runs. */
+/**
+ * A secret with which CLI commands authenticate to read the audit log. The file exists while a node on
+ * PostgreSQL runs.
+ */
 export const journalTokenPath = (data: string): string => join(data, 'journal-token');
 /**
  * On a host of HSMs or volumes: the last database commit that the server's nodes have seen
@@ -49,7 +54,7 @@ export const recoveryModePath = (data: string): string => join(data, 'held');
 /** The data that `lockholm recover` has replaced on a single server. */
 export const replacedPath = (data: string): string => join(data, 'replaced');
 /**
- * A marker that exists while a bucket that `lockholm backup retrieve` creates may still lack its settings.
+ * A marker that exists while `lockholm backup retrieve` creates a bucket, until the bucket has its settings.
  */
 export const unfinishedBucketPath = (data: string, bucket: string): string =>
   join(data, `unfinished-bucket-${bucket}`);

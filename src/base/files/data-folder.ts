@@ -13,7 +13,7 @@ import { findFilesOpenToOthers } from './private-files.ts';
  * - `locked`: another server uses the folder.
  * - `permissions`: the folder or a file in it belongs to another user, is open to others, or cannot be
  *   written.
- * - `foreign`: the folder has files, but no VERSION of Lockholm.
+ * - `foreign`: the folder has files, but lacks Lockholm's VERSION file.
  * - `newer-format`: a newer Lockholm wrote it.
  * - `path`: its path is too long.
  * - `full`: its disk is full.
@@ -48,15 +48,18 @@ const FORMAT = 1;
  */
 const MAX_PATH = 512 - '/front-lock.db-journal'.length;
 /**
- * Files that do not make a folder non-empty: leftovers of an interrupted start, and a mount point's
+ * Files that do not make a folder non-empty: leftovers of an interrupted server startup, and a mount point's
  * lost+found.
  */
 const IGNORED_FILES = /^(?:VERSION\.\d+\.new|lost\+found)$/;
 
-/** Whether a start has marked the folder as Lockholm's. */
+/** Whether the folder has a VERSION file, which a server writes when it first starts. */
 export const hasMarkerFile = (folder: string): boolean => existsSync(join(folder, MARK));
 
-/** Opens the folder, or creates it with mode 0700. Rejects with DataFolderError; then nothing was changed. */
+/**
+ * Opens the folder, or creates it with mode 0700. Rejects with DataFolderError, without changing an existing
+ * folder.
+ */
 export async function openDataFolder(folder: string): Promise<DataFolder> {
   const path = resolve(folder);
   checkLength(path);

@@ -2,8 +2,8 @@
  * Sets up single sign-on (SSO) for `lockholm init`: docs/deployment/production-setup.md.
  *
  * It registers the identity provider and creates the first role through the public IAM API, with an access
- * key of the account. There is no operator API for this on purpose, because it would let an operator enter
- * any account without the approval of custodians.
+ * key of the account. The operator API deliberately cannot do this, because an operator could then gain
+ * access to any account without the approval of custodians.
  */
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
@@ -40,7 +40,7 @@ export interface SignInPlan extends SignInProvider {
   readonly administrators: readonly Administrator[];
 }
 
-/** An entry of `--administrators`, and the claim of the ID token that must have its name. */
+/** An entry of `--administrators`. It matches a user whose ID token has `name` in the claim `claim`. */
 interface Administrator {
   readonly kind: 'group' | 'user';
   readonly name: string;
@@ -161,7 +161,7 @@ async function registerProvider(api: ApiClient, plan: SignInPlan): Promise<void>
     return;
   }
   const made = await api.iam('CreateOpenIDConnectProvider', {
-    // IAM takes only this scheme, also for an issuer on loopback that has no TLS.
+    // IAM requires https:// here, even for an issuer on loopback that has no TLS.
     Url: `https://${providerName(plan.issuer)}`,
     'ClientIDList.member.1': plan.clientId,
   });

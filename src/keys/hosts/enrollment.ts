@@ -3,10 +3,10 @@
  * server fetch the host's pre-shared key, so that no operator copies the key by hand
  * (docs/internals/formats/hsm-host.md, "Admission").
  *
- * Both ends derive a TLS PSK identity and a key from the code's secret. The host keeps them in a file for an
- * hour. After a handshake with that key, the host removes the file, and sends the pre-shared key only if the
- * removal succeeded. So if two clients have the same code, only one gets the key, and a used code in a
- * shell's history is worthless.
+ * Both ends derive temporary TLS credentials (a PSK identity and key) from the code's secret. The host keeps
+ * them in a file for an hour. After a handshake with those credentials, the host removes the file, and sends
+ * its permanent pre-shared key only if the removal succeeded. So if two clients have the same code, only one
+ * gets the pre-shared key, and a used code in a shell's history is worthless.
  */
 
 import { hash } from 'node:crypto';
@@ -157,7 +157,10 @@ const REFUSALS = [
   'ERR_SSL_SSL/TLS_ALERT_ILLEGAL_PARAMETER',
 ];
 
-/** Resolves with the host's line, or with undefined if it refuses the credentials. */
+/**
+ * Connects to the host, and resolves with its one-line reply, or with undefined if it refuses the
+ * credentials.
+ */
 async function ask(
   address: HsmAddress,
   kind: HostKind,

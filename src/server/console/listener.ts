@@ -25,8 +25,9 @@ export interface RunningConsole {
 
 /**
  * Starts the console with the options of the API's listener. `sessions` authenticates sign-in links and their
- * sessions, and `roles` lists the roles of a token. Resolves with undefined if the console is off, or if its
- * default address is taken. Rejects with ListenError if a chosen address cannot be used.
+ * sessions, and `roles` serves the call that lists the roles available to a single sign-on user. Resolves
+ * with undefined if the console is off, or if its default address is taken. Rejects with ListenError if a
+ * chosen address cannot be used.
  */
 export async function startConsole(
   live: { readonly current: Settings },
@@ -35,10 +36,12 @@ export async function startConsole(
   roles: Protocol,
 ): Promise<RunningConsole | undefined> {
   const { consoleListen, consoleUrl, listen } = live.current;
-  // A server on any free port shares its machine with others, so it does not take a fixed port by default.
+  // A server that was started with port 0 may run beside other servers, so by default it does not take the
+  // console's fixed port.
   if (consoleListen === 'off' || (consoleListen === null && listen.port === 0)) return undefined;
   const address = consoleListen ?? CONSOLE_ADDRESS;
-  // The paths of this machine are of no use on another one, and are not published to it.
+  // `exports` is a shell line that sets up the CLI of a Git clone. It contains local paths, so only a console
+  // on loopback gets it.
   const exports = consoleUrl === null && isLoopback(address.host) && cloneExports(live.current.data);
   const config = () => ({ ...configOf(live.current), ...(exports && { exports }) });
   const site = new ConsoleSite(config);

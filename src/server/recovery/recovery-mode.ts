@@ -12,18 +12,19 @@ export const HELD = 'HeldException';
 export interface RecoveryMode {
   /** What was lost, in full sentences for the operator. */
   readonly reason: string;
+  /** Whether the server is a node of a high-availability cluster, rather than a single server. */
   readonly isNode: boolean;
   /** Set if the server can be rolled forward: its repository, and the hash of the newest recovery point. */
   readonly forward?: { readonly repository: string; readonly point: string } | undefined;
   /** Why the operator's last choice could not be carried out. */
   readonly failure?: string | undefined;
-  /** Whether the content of its objects is in a bucket. */
+  /** Whether the server stores the content of S3 objects in external object storage. */
   readonly hasBucket?: boolean;
 }
 
 /**
- * The operator's choice for a cluster's database: roll it forward, or keep it. `id` becomes the id of the
- * restore.
+ * The operator's choice for the database of a high-availability cluster: roll it forward from the backup, or
+ * keep it as it is. `id` becomes the id of the restore.
  */
 export interface Choice {
   readonly id: string;

@@ -1,5 +1,7 @@
 /**
- * Stores the scrub's requests, progress, findings and repairs as rows: docs/internals/scrub.md, "Records".
+ * Stores the scrub's requests, progress, findings and repairs as database rows (docs/internals/scrub.md,
+ * "Records"). The scrub is the background check that finds and repairs damaged data. A *suspect* is an item
+ * that appears damaged.
  */
 
 import { hash } from 'node:crypto';
@@ -23,7 +25,9 @@ export interface ScrubRequest {
   readonly id: string;
   /** Times are in milliseconds since the epoch. */
   readonly time: number;
+  /** Whether the checks run faster than their usual background rate. */
   readonly isHurried: boolean;
+  /** Whether the checks may exceed the monthly budget for reads from buckets. */
   readonly ignoresBudget: boolean;
 }
 
@@ -40,9 +44,9 @@ export interface Pass {
   readonly isRequested?: boolean | undefined;
   /** The error message, if the last step failed. */
   readonly failure?: string | undefined;
-  /** The bytes that a metered check has read in the month that began at `since`. */
+  /** For a check that reads from a bucket: the bytes that it has read in the month that began at `since`. */
   readonly spent?: { readonly since: number; readonly bytes: number } | undefined;
-  /** Set once the budget has made this pass wait. */
+  /** Set once this pass has had to wait because the monthly budget was used up. */
   readonly isOverBudget?: boolean | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
  * Defines which operations in an audit log must have an approval once the server has custodians, the people
- * who approve an operator's sensitive actions (docs/internals/formats/approvals.md, "Replay").
+ * who approve an operator's sensitive actions (docs/internals/formats/approvals.md, "Replay"). A *statement*
+ * is the request that they sign.
  */
 
 import { OPERATOR_ACCOUNT } from '../../base/ids.ts';
@@ -45,8 +46,9 @@ export const ALWAYS_APPROVED = ['PutRules', 'ProduceOrder', 'DelayOrderNotice'];
 /** The events that can exist only for a legal order whose `ProduceOrder` was approved. */
 export const ORDER_EFFECTS = ['OrderNotice', 'OrderKeyUsed', 'OrderItemDisclosed', 'OrderProduced'];
 
-/** Every operation of these actions concerns one account. Of the action `restore`, only two operations do. */
+/** The kinds of action whose operations each concern a single account. */
 const SINGLE_ACCOUNT_ACTIONS = ['accounts', 'credentials', 'disclose', 'policy-reset'] as const;
+/** The operations of the kind `restore` that concern a single account. */
 const SINGLE_ACCOUNT_RESTORES = ['ResumeAccount', 'RetrieveObjects'] as const;
 export type SingleAccountAction = (typeof SINGLE_ACCOUNT_ACTIONS)[number];
 
@@ -83,8 +85,9 @@ export function isExempt({ envelope, body }: ParsedEvent): boolean {
   const input = body?.requestParameters;
   if (envelope.name === 'UpdateAccessKey') return input?.status !== 'Active';
   if (envelope.name === 'ResumeAccount') return input?.dryRun === true;
-  // A repeated promotion only completes the first one, and ClaimStorage needed no approval at commit
-  // 3af76ff0. Neither kind of event is copied to any account's log.
+  // Two kinds of event need no approval: a repeated PromoteServer, which only completes the first one, and a
+  // ClaimStorage from an earlier version (commit 3af76ff0). They are recognized by not being copied to any
+  // account's log.
   return (
     ['PromoteServer', 'ClaimStorage'].includes(envelope.name) &&
     envelope.account === OPERATOR_ACCOUNT &&

@@ -13,7 +13,10 @@ import { readJournal } from './journal.ts';
 
 type EventCaller = Pick<EventSummary, 'PersonSubject'>;
 
-/** Whether `who` is the name of a single sign-on user, and not an account, an IAM user or a role. */
+/**
+ * Whether `who` is the name of a single sign-on user, rather than something that `parsePerson` recognizes: an
+ * account, an IAM user or a role.
+ */
 export const isPersonName = (who: string): boolean => parsePerson(who) === undefined;
 
 /**
@@ -28,8 +31,9 @@ export async function callerMatcher(data: string, who: string): Promise<(event: 
 }
 
 /**
- * Returns the ids of the single sign-on users who have or had a name. If the server is stopped or sealed,
- * reads the whole audit log instead, because a rename can be of any age.
+ * Returns the ids of the single sign-on users whose current or former name is `name`. If the server is
+ * stopped or sealed, it searches the audit log instead. It reads the whole log, because a user may have been
+ * renamed at any time.
  */
 async function findPeople(data: string, name: string): Promise<ReadonlySet<string>> {
   try {
@@ -47,7 +51,7 @@ async function findPeople(data: string, name: string): Promise<ReadonlySet<strin
 
 /**
  * Returns a function to call with each event that matched `who`. It warns if the events belong to different
- * people.
+ * people, that is, to different OpenID Connect subjects.
  */
 export function watchSubjects(who: string | undefined): (event: EventCaller) => void {
   if (who === undefined || !isPersonName(who)) return () => {};

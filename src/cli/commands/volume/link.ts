@@ -53,7 +53,9 @@ export class Link {
     return new Link(volumeId, options, target, sentinel);
   }
 
-  /** Connects with the newest address, and retries until the signal aborts. */
+  /**
+   * Connects to the latest known address with the NBD options `chosen`, and retries until the signal aborts.
+   */
   readonly redial = async (chosen: readonly OptionRequest[], signal: AbortSignal): Promise<Channel> => {
     for await (const _ of attempts(signal)) {
       const channel = await dial(this.#target, chosen).catch(() => undefined);
@@ -66,6 +68,7 @@ export class Link {
   async watch(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', () => this.#sentinel.socket.destroy());
     while (!signal.aborted) {
+      // Wait until the connection closes.
       await this.#sentinel.until(() => false).catch(() => undefined);
       if (!(await this.#reconnect(signal))) break;
     }
@@ -94,8 +97,8 @@ export class Link {
   }
 
   /**
-   * Updates the address, and returns whether the key is still valid. A later key or attachment is never used,
-   * because another machine or a restore may have changed the volume in between.
+   * Updates the address, and returns whether the pre-shared key is still valid. The link never switches to a
+   * new key or attachment, because another machine or a restore may have changed the volume in between.
    */
   async #refresh(): Promise<boolean> {
     const target = await findTarget(this.#volumeId, this.#options).catch((error: unknown) => {

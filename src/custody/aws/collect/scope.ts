@@ -1,6 +1,7 @@
 /**
  * Makes the custody report's AWS calls in one Region of one account. Anything that could not be examined,
- * such as the result of a denied call, is recorded as a "gap".
+ * such as the result of a denied call, is recorded as a "gap". All calls go through a `Recording`, which
+ * keeps their responses.
  */
 import { type CallInput, type CallName, type CallResult, callRow, type Topic } from './calls.ts';
 import { meansDeleted } from './deletions.ts';
@@ -34,6 +35,7 @@ export class Scope {
   /** Whether the account is in the report. All accounts of a report are assumed to have the same owner. */
   isOwn = (account: string): boolean => this.#recording.head.accounts.some(({ id }) => id === account);
 
+  /** Whether the report covers the Region. It covers all Regions unless the user has selected some. */
   examines = (region: string): boolean =>
     this.account.only.length === 0 || this.account.only.includes(region);
 
@@ -79,6 +81,7 @@ export class Scope {
     input: CallInput<Name>,
   ): Promise<AwsReply & { readonly output?: CallResult<Name> }> {
     const { account, region } = this;
+    // The network error, if the Region is unreachable.
     const silence = await this.#recording.probe(account, region);
     if (silence === undefined) {
       const reply = await this.#recording.reply({ account: account.id, region, call, input });
@@ -90,7 +93,10 @@ export class Scope {
     return {};
   }
 
-  /** Records a gap if a response lacks a field about access. If the scope already has a gap, it adds none. */
+  /**
+   * Records a gap if a response lacks a field that determines access, such as a key's policy. Does nothing if
+   * the scope already has a gap.
+   */
   require(field: unknown, what: string): void {
     if (field === undefined && this.#isComplete) this.addGap('access', `${what} is missing`);
   }

@@ -1,6 +1,7 @@
 /**
- * Sentences of the custody report on AWS about recommended moves to other keys, and about changes since a
- * baseline. The terminal summary and the HTML page share them.
+ * Text for two parts of the custody report on AWS accounts: the recommended moves, and the changes since an
+ * earlier report. A *move* puts a resource under a key that is held outside AWS. The terminal summary and the
+ * HTML page share this text.
  */
 
 import { levelText, worstLevel } from '../../levels.ts';
@@ -24,7 +25,9 @@ export function migrationText({ resources, keys }: AwsReport): string | undefine
   return `The strongest option for buckets and application keys is to migrate them to your own server, with ${MIGRATE_COMMAND}. Once the applications have also left AWS, AWS cannot read their new data.`;
 }
 
-/** Describes the cost of the moves. Your own server is the larger part of it, but has no list price. */
+/**
+ * Describes the cost of the moves. The main cost is the user's own server, for which there is no list price.
+ */
 export function costText({ moves, keys, monthlyUsd }: MovePlan): string {
   const what = count(moves.length, 'resource');
   const onAws =
@@ -50,7 +53,7 @@ export const groupMoves = ({ moves }: MovePlan): readonly MoveGroup[] =>
     same.slice(0, 1).map(({ kind, step, becomes }) => ({ kind, step, becomes, moves: same })),
   );
 
-/** Returns a sentence for each reason why resources get no move, the most frequent first. */
+/** Returns a sentence for each reason why no move is recommended for a resource, the most frequent first. */
 export const unmovedTexts = ({ unmoved }: MovePlan): readonly string[] =>
   [...Map.groupBy(unmoved, ({ because }) => because)]
     .sort(([, a], [, b]) => b.length - a.length)

@@ -1,7 +1,7 @@
 /**
  * The interface between the backup repository and the scrub, the background check that finds and repairs
- * damage. It reads intact copies from the repository, checks the repository's files, and repairs them from
- * the server (docs/internals/decisions/damaged-backups.md).
+ * damage. Through this interface, the scrub reads intact copies from the repository, checks the repository's
+ * files, and repairs them from the server (docs/internals/decisions/damaged-backups.md).
  *
  * An outage or an I/O error is not damage, so every method rejects if one occurs. Each call that reads starts
  * a process, so that a hung disk blocks nothing else. Callers SHOULD therefore ask for many things at once.
@@ -13,8 +13,9 @@ import type { FileRef } from '../../platform/database/table.ts';
 
 export interface RequiredRow extends RowRef {
   /**
-   * The state that the journal confirms as current (`stateOf`). If it is set, only a record with this state
-   * is returned, and all retained archives are searched for it, even if newer ones lack the row.
+   * The hash of the row's current version and content (`stateOf`), according to the audit log. If it is set,
+   * only a record with this state is returned, and all retained archives are searched for it, even if newer
+   * ones lack the row.
    */
   readonly state?: string;
 }
@@ -25,8 +26,9 @@ export interface RequiredRow extends RowRef {
  */
 export interface GoodCopies {
   /**
-   * Returns the newest record with a valid MAC of each row. A row is left out if there is none, or if it was
-   * deleted since. The backup may lag, so a record MUST NOT be used without corroborating evidence.
+   * For each row, returns its newest backup record that has a valid MAC. A row is left out if there is none,
+   * or if it was deleted since. The backup may lag, so a record MUST NOT be used without corroborating
+   * evidence.
    */
   findRows(refs: readonly RequiredRow[]): Promise<readonly Row[]>;
   /** Returns the bytes of each range, or undefined if no copy matches its `gmac`. */
@@ -69,11 +71,12 @@ export interface RepairedFile {
 }
 
 /**
- * Damage that the backup writer has found: `row` and `content` on the server, and `file` in the repository.
+ * Damage that the backup writer has found. The kinds `row` and `content` are damage on the server, and the
+ * kind `file` is damage in the repository.
  */
 export type Finding =
   | ({ readonly kind: 'row' } & RowRef)
-  /** `row` has the table and the id of the row that names the content, or the id of a volume. */
+  /** `row` identifies the content's owner: the table and id of a database row, or the id of a volume. */
   | { readonly kind: 'content'; readonly path: string; readonly row: string }
   | ({ readonly kind: 'file' } & RepairedFile);
 
@@ -101,13 +104,13 @@ export interface BackupCopies extends GoodCopies {
    */
   readonly pruningStopped: string | undefined;
   /**
-   * Whether pruning has stopped only because the newest snapshot is the first to lack something. The item may
-   * have been repaired since that snapshot read it. Another snapshot is taken after an hour to find out.
+   * Whether pruning has stopped only because the newest snapshot is incomplete, although the previous one was
+   * complete. The damaged item may have been repaired since, so another snapshot is taken after an hour.
    */
   readonly awaitsRetry: boolean;
   /**
    * Set if the newest recovery point depends on a snapshot of a damaged database, and earlier points do not.
-   * It is the latest time that selects one of those earlier points for a restore, in milliseconds since the
+   * A restore to this time uses the newest of those earlier points. The time is in milliseconds since the
    * epoch.
    */
   readonly lastGoodTime: number | undefined;

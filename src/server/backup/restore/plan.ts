@@ -48,8 +48,9 @@ export interface RestorePlan {
  * Finds the newest recovery point, at or before `at`, that can be reached from an intact snapshot through
  * intact points. Rejects with BackupError if there is none.
  *
- * A snapshot that may lack rows is used only if no earlier snapshot leads to the same point. The points in
- * between have only changes, so they do not depend on a scan of the damaged database.
+ * A snapshot is a scan of the database, so it may lack rows if the database was damaged. Such a snapshot is
+ * used only if no earlier snapshot leads to the same recovery point. The earlier snapshot is safer, because
+ * the points after it record only changes, and need no scan.
  */
 export async function planRestore(
   repository: Repository,
@@ -61,6 +62,7 @@ export async function planRestore(
   const damage: string[] = [];
   const otherDamage: string[] = [];
   let chain: { target: Archive<RecoveryPoint>; changes: Pick<ArchiveProof, 'name' | 'hash'>[] } | undefined;
+  // The loop goes from newest to oldest, so this is the recovery point that it has visited last.
   let later: RecoveryPoint | undefined;
   let fallback: RestorePlan | undefined;
   for (const name of (await listRecoveryPoints(repository, first)).toReversed()) {
@@ -75,9 +77,10 @@ export async function planRestore(
     if (fallback !== undefined && (chain === undefined || isOutline(point))) break;
     later = summary;
     if (chain === undefined && summary.time > at) continue;
+    // An outline is all that can be read of a recovery point that is encrypted for another seal.
     if (isOutline(point)) throw needsOtherSeal(point, damage);
     chain ??= { target: point, changes: [] };
-    // A damaged snapshot hides no recovery point if an earlier one leads to the same point.
+    // This point's own snapshot is essential only if the point cannot be reached from an earlier one.
     const needsSnapshot = !summary.hasChanges || summary.number === first;
     if (needsSnapshot || snapshots.has(snapshotName(summary))) {
       const snapshot = await checkArchive<RecoveryPoint>(repository, snapshotName(summary)).catch(
@@ -130,6 +133,7 @@ export async function lastCompleteTime(
       if (head[0] === 'file') await readCopy(repository, copyName(head[1]));
     return isComplete(index.summary);
   };
+  // The candidate. It is returned on reaching a complete snapshot, and dropped at an incomplete point.
   let time: number | undefined;
   for (let number = target.number - 1; number > 0; number--) {
     const point = (await openArchive<RecoveryPoint>(repository, pointName(number)).catch(ignoreDamage))
@@ -143,7 +147,8 @@ export async function lastCompleteTime(
 }
 
 /**
- * Resolves when the content that was pending at `point` is written, or when the server no longer works on it.
+ * Waits for the content that was still being copied to the repository at `point`. Also resolves if the server
+ * has stopped copying it, or has stopped writing recovery points.
  */
 export async function waitForContent(repository: Repository, point: RecoveryPoint): Promise<void> {
   const summaryOf = async (name: string) =>

@@ -32,15 +32,20 @@ const ROTATE = [
   'Copy the key host’s new seal to its recovery folder, and keep the earlier one there. Never connect that disk to the server.',
 ];
 
-/** Returns the steps after which the key host protects new material. The list is empty if it already does. */
+/**
+ * Returns the remediation after which a key host protects newly created key material. Its `steps` are empty
+ * if that is already the case.
+ */
 export function keyHostSteps(machine: Machine, people: People) {
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const isMoved = seals.every(({ isOnKeyHost }) => isOnKeyHost);
   const hosts = presentKeyHosts(machine);
   const isLocal = hosts.some((each) => isOnServer(each, machine));
   const undeclared = hosts.filter((each) => !isOnServer(each, machine) && !isDeclared(each, people));
+  // The steps that remove old copies of the seal from the server's machines.
   const removals = [...new Set(seals.flatMap(({ earlierSealSteps = [] }) => earlierSealSteps))];
-  // A node's record lists its copies of the seal until the seal is rotated.
+  // Rotate if the current root key has been on the server. A high-availability cluster also needs a rotation
+  // after removals, because a node's old copies of the seal stay on record until then.
   const needsRotation = machine.keyHosts?.since === undefined || (machine.nodes && removals.length > 0);
   const steps = [
     ...(isMoved ? [] : [CONSIDER_COST]),

@@ -1,6 +1,9 @@
 /**
  * The changes that custody answers recommend against a stolen server or backup: a seal that needs people or
  * another machine to unseal, and keeping secrets apart from the data and its backups.
+ *
+ * The seal is the file that protects the root key. Each of its *slots* is one way to unseal it, such as a key
+ * file, a remote KMS, or a quorum of people who each hold a share.
  */
 import { basename } from 'node:path';
 import { quoteForShell } from '../../../base/text/printable.ts';
@@ -27,7 +30,9 @@ export function closeSeal(machine: Machine, people: People, facts: readonly Fact
   const isRemote =
     factsOfKind(facts, 'remote').some(({ secret }) => secret === SEAL) &&
     slots.filter((slot) => slot !== 'file' && !isQuorum(slot)).length === 1;
+  // The slots with which a machine can unseal by itself.
   const open = slots.filter((slot) => slot === 'file' || !(isQuorum(slot) || isRemote));
+  // If removing those would leave no slot, a quorum must be added first.
   const isAdding = open.length === slots.length;
   const earlier = seals.flatMap(({ earlierSealSteps = [] }) => earlierSealSteps);
   const { path, inDataFolder } = machine.seal;
@@ -53,8 +58,9 @@ export function closeSeal(machine: Machine, people: People, facts: readonly Fact
 }
 
 /**
- * Returns the step that declares a jurisdiction for the new share holders, unless they inherit the
- * operator's. Without one, every government could compel them, which would make other answers worse.
+ * Returns the step that declares a jurisdiction for the people who get the quorum's shares, unless they
+ * inherit the operator's. Without a jurisdiction, every government could compel them, which would make other
+ * answers worse.
  */
 function declareHolders(people: People): readonly string[] {
   const laws = people.each('law');

@@ -41,8 +41,9 @@ import { findContext, keyUseFacts, ownAccount, type SubjectContext } from './sub
 /** The facts about one subject, with the details that notes and advice need. */
 export interface Collected {
   readonly facts: Facts;
+  /** The disks that may share content with the subject, or the attached volumes of a key. */
   readonly relatives: readonly Disk[];
-  /** See `Question.deletedSources`. */
+  /** When each source disk that now exists only in backups was last backed up: `Question.deletedSources`. */
   readonly deletedSources: readonly (number | undefined)[];
   /** Paragraphs about reads through presigned URLs, and about recorded reads that `paths` cannot explain. */
   readonly readNotes: readonly string[];
@@ -50,9 +51,10 @@ export interface Collected {
   readonly proxyNotes: readonly string[];
   /** The path of each party that can read the subject through the API. */
   readonly paths: readonly AccessPath[];
+  /** The HSM clusters that have held the subject's key material. */
   readonly holdings: readonly ClusterWithMaterial[];
   readonly backups: readonly BackupGroup[];
-  /** Notes on what the providers of buckets learn about objects. */
+  /** Notes on what the providers of external object storage learn about objects. */
   readonly contentNotes: readonly string[];
   readonly keyOutputs: ReadonlyMap<string, KeyOutputs>;
   readonly hsmExports: HsmExports;
@@ -61,8 +63,9 @@ export interface Collected {
   /** Whether an account of the subject has migrated from AWS. */
   readonly hasLeftAws?: boolean;
   /**
-   * Checks the `sole` facts in the list as if they were declared: see `withUntracedImports` in
-   * copies/copies.ts.
+   * Applies `withUntracedImports` (copies/copies.ts) to a list of simulated facts. A `sole` fact states that
+   * one party has the only external copy of some key material. It is kept only if that party cannot have
+   * imported the copy into another account.
    */
   checkSoleHolders(facts: readonly Fact[]): Promise<readonly Fact[]>;
 }
@@ -81,6 +84,7 @@ export class Collector {
 
   /**
    * Reads the shared data. Set `again` for later pages of a report, so that the HSMs are not queried again.
+   * Pass `reach` to reuse a graph of IAM principals that is already loaded.
    */
   static async open(sources: Sources, again = false, reach?: Reach): Promise<Collector> {
     return new Collector(sources, await readCommon(sources, again, reach));
@@ -152,10 +156,10 @@ export class Collector {
     const context = await findContext(this.#sources, this.#common, asked, cuts);
     // 2. Gather the facts about machines, secrets, callers, backups and HSMs.
     const gathered = await gatherFacts(context);
-    // 3. If there are custodians, restricted staff need their approval, so replace staff powers with quorum
-    // shares.
+    // 3. If the server has custodians, staff who can only run the `lockholm` command need their approval.
+    // Replace the access of such staff with a share in a quorum.
     const guarded = withCustodians(gathered, this.#common, this.#sources);
-    // 4. Add the facts that depend on the previous ones, such as the places on a stolen server.
+    // 4. Add the facts that depend on the previous ones, such as what an attacker finds on a stolen server.
     const complete = await withDependentFacts(guarded, context);
     // 5. Apply the declared deployment. This comes last, because all parties inherit their jurisdictions from
     // it.

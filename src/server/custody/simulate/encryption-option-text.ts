@@ -23,7 +23,7 @@ export interface Audience {
   readonly needsOperator: boolean;
   /** Whether other machines can call the server over HTTPS. */
   readonly isReachable: boolean;
-  /** Whether the server has a key host. The answers about a server of your own then assume one too. */
+  /** Whether the server has a key host. If so, the option `own-server` is simulated with a key host too. */
   readonly hasKeyHost: boolean;
   /** The name of the reader's declared hardware HSM on the server, if any. A new key store there uses it. */
   readonly hardware?: string | undefined;
@@ -65,8 +65,8 @@ export const optionNames: Readonly<Record<WayId, string>> = {
 };
 
 /**
- * Returns the words for a machine other than the server's. It is "a second machine" if the server's may be
- * the reader's own too.
+ * Returns the words for a machine other than the server's. If the server may already run on the reader's own
+ * machine, "your own machine" would be ambiguous, so the words are "a second machine".
  */
 export const hsmPlace = ({ setUp }: Audience): string =>
   hasProvider(setUp) && !isUndeclared(setUp) ? 'your own machine' : 'a second machine';
@@ -137,11 +137,13 @@ function ownHsmSteps(audience: Audience): readonly string[] {
   ];
 }
 
+/** The steps that let a tenant's HSM machine connect to the server. They need the operator's help. */
 const ADMIT_TENANT = [
   'Ask the operator to add HSM_ADDRESS to the setting hsm-allow-list.',
   'Copy your AWS profile, PROFILE, to that machine. It needs an address of the server with HTTPS.',
 ];
 
+/** Returns the same steps for a reader who can configure the server. */
 const admitOwnMachine = ({ account, isReachable }: Audience): readonly string[] => [
   isReachable
     ? 'Add HSM_ADDRESS to the server’s setting hsm-allow-list, and reload its settings.'
@@ -151,8 +153,8 @@ const admitOwnMachine = ({ account, isReachable }: Audience): readonly string[] 
 ];
 
 /**
- * Returns the steps for running your own server. The declaration comes first, because the answers assume the
- * worst about the time before it.
+ * Returns the steps for running your own server. The declaration comes first, because the custody report
+ * assumes the worst case for any period without a declaration.
  */
 const ownServerSteps = ({ setUp, hasKeyHost }: Audience): readonly string[] => [
   `On your own machine, in a new folder: lockholm custody declare --self-hosted yes --provider nobody --law ${setUp.YourLaws.join() || 'YOUR_COUNTRY'}`,

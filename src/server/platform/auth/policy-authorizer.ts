@@ -32,10 +32,11 @@ import { principalOf } from './principal-of.ts';
 import { requestContext, ValueIsPending } from './request-context.ts';
 
 /**
- * Limits the allowing statements that one call's audit event records. DeleteObjects has one decision per
- * object.
+ * The maximum number of Allow statements that one audit event records. A call can match many, because
+ * DeleteObjects is authorized once per object.
  */
 const MAX_ALLOWANCES = 16;
+/** The initial state of `loadedValues`: no condition value has been loaded yet. */
 const NOTHING_READ: ReadonlyMap<string, ConditionValues> = new Map();
 
 const lowerCaseAction = memoize(MIB, lowerCase);
@@ -65,8 +66,8 @@ export class PolicyAuthorizer implements Authorizer {
   authorize(call: Call<never>, target: Target): void | Promise<void> {
     const { caller } = call;
     if (target.needsNoPermission) return;
-    // A service that acts on behalf of a resource (`sourceArn`) is not exempt: it needs a policy or grant, as
-    // on AWS.
+    // Policies do not apply to the operator or to the server's own calls. But a service that acts on behalf
+    // of a resource (`sourceArn`) needs a policy or grant, as on AWS.
     if (caller.type === 'Operator' || (caller.type === 'AWSService' && caller.sourceArn === undefined))
       return ownerAuthorizer.authorize(call, target);
     const permissions = this.#permissions.get(caller);
@@ -116,7 +117,8 @@ export class PolicyAuthorizer implements Authorizer {
         this.#decide(call, target, permissions, loadedValues, found);
       return grantMatch instanceof Promise ? grantMatch.then(decideWithGrant) : decideWithGrant(grantMatch);
     } catch (error) {
-      // A different error would reveal that the resource exists.
+      // `unnamed` is set if the caller must not learn whether the resource exists. Reporting the exceeded
+      // budget would reveal that it does.
       if (error instanceof BudgetExceeded && target.unnamed !== undefined)
         throw deniedOrMissing(call.caller.arn, target.action, target.unnamed);
       if (!(error instanceof ValueIsPending)) throw error;

@@ -7,13 +7,17 @@ import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { Row } from './contract.ts';
 import type { LogAuthenticator, MacFacts } from './rows-contract.ts';
 
+/** The maximum number of rows in one message. */
 const ROWS = 500;
-/** Half the maximum frame size. A larger row is sent in a message of its own. */
+/**
+ * The maximum size of the rows in one message, which is half the maximum frame size. A larger row is sent in
+ * a message of its own.
+ */
 const BYTES = 512 * 1024;
 
 /**
- * Returns whether a row's version can be encoded. A row that cannot would fail its whole message, including
- * the reads of other accounts.
+ * Returns whether a row's version can be encoded in a message. Sending an invalid version would make the
+ * whole message fail, and with it the reads of other accounts.
  */
 const canBeAuthentic = ({ version }: MacFacts): boolean => Number.isSafeInteger(version) && version >= 0;
 

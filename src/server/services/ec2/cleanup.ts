@@ -15,16 +15,21 @@ import type { Platform } from '../../platform/service/platform.ts';
 import { createGrant } from './keys.ts';
 import type { Grant, ImageKey, ImageRecord } from './tables.ts';
 
+/** The disk images and KMS grants that one job removes. */
 export interface Holdings {
   readonly images: readonly string[];
   readonly grants: readonly Grant[];
 }
+/** Identifies the volume, snapshot or client token that a job works on. */
 export interface Named extends AccountRegion {
   readonly id: string;
 }
+/** The payload of each kind of background job of EBS. */
 export interface VolumeJobs {
   'release-images': AccountRegion & Holdings;
+  /** Completes a volume's pending growth, revocation or detachment. */
   'settle-volume': Named;
+  /** Deletes the record of an expired idempotency token. */
   'forget-volume-request': Named;
   'copy-image': Named;
   'check-image': Named;
@@ -34,6 +39,7 @@ const schedule = schedulerOf<VolumeJobs>();
 /** The delay of the removal job. A call that takes longer than this fails. */
 const UNDO_AFTER_MS = 15 * 60_000;
 
+/** Returns the change that schedules a job. `due` is in milliseconds since the epoch. */
 export const scheduleFor = (
   kind: Exclude<keyof VolumeJobs, 'release-images'>,
   { account, region, id }: Named,
@@ -89,6 +95,7 @@ export class Undo implements AsyncDisposable {
     const id = assertDefined(change.put?.[0]?.id, 'job id');
     await rows.commit(change);
     const job = await rows.get(jobTable, id);
+    // The job is not due for 15 minutes, so it can have started only if the clock has jumped.
     if (job?.version !== 1) throw new Error('the clock jumped during the call');
     this.#jobs.push({ id, holdings, cancel: jobTable.delete(job) });
   }

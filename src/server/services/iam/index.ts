@@ -36,6 +36,8 @@ export const iamService = defineService({
   resources: [],
   operations,
   effects,
+  // An account at its storage limit must still be able to manage access. `overdraft` charges the call to a
+  // small daily allowance.
   atLimit: {
     UpdateAccessKey: 'allowed',
     SetDefaultPolicyVersion: 'allowed',

@@ -1,6 +1,7 @@
 /**
  * The helpers with which the files in operations/ define KMS operations. Each helper takes the operation's
- * declaration (its "row", see operation-declaration.ts) and returns a definition for the request pipeline.
+ * declaration (operation-declaration.ts) and returns a definition for the request pipeline. In the names of
+ * these types, "row" means such a declaration, not a database row.
  */
 
 import type * as model from '../../../base/aws/shapes/kms.ts';
@@ -16,7 +17,7 @@ import type { KeyRule } from './rules/key-rule.ts';
 type Name = NameIn<typeof model>;
 type In<N extends Name> = InputOf<typeof model, N>;
 type Out<N extends Name> = OutputOf<typeof model, N>;
-/** A row as an operation writes it. `action` defaults to `kms:<name>`. */
+/** A declaration as it is written in an operation's file. `action` defaults to `kms:<name>`. */
 type Given<Row> = Omit<Row, 'kind' | 'action'> & Partial<Pick<KeyRule, 'action'>>;
 
 function define<N extends Name>(
@@ -38,7 +39,7 @@ export const onKey = <N extends Name, Usage extends KeyUsageType = KeyUsageType>
 export const onAccount = <N extends Name>(name: N, row: Given<AccountRow<In<N>, Out<N>>>) =>
   define('account', name, row);
 /**
- * Defines an operation on a custom key store. The event gets the store's name and cluster id, as in
+ * Defines an operation on a custom key store. The audit event gets the store's name and cluster id, as in
  * CloudTrail.
  */
 export const onStore = <N extends Name>(name: N, row: Given<StoreRow<In<N>, Out<N>>>) =>

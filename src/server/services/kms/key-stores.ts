@@ -22,8 +22,8 @@ import {
 } from './key-store.ts';
 
 /**
- * One guard row per `<account>/<region>`. It is written whenever the set of custom key stores changes, so
- * that concurrent changes conflict.
+ * One empty row per `<account>/<region>`, which acts as an optimistic lock. It is written whenever the set of
+ * custom key stores changes, so that concurrent changes conflict.
  */
 export const storeLimitTable = defineTable<Record<string, never>>({
   name: 'key-store-limit',
@@ -86,8 +86,8 @@ export class KeyStores {
   }
 
   /**
-   * Returns the stores of an account and Region, and a guard change. A commit that depends on this list MUST
-   * include the guard, so that concurrent commits conflict.
+   * Returns the stores of an account and Region, and a `change` that writes their row in `storeLimitTable`. A
+   * commit that depends on this list MUST include that change, so that concurrent commits conflict.
    */
   async listWithGuard({ account, region }: AccountRegion): Promise<{
     readonly stores: readonly StoredKeyStore[];

@@ -10,6 +10,7 @@ import { bucketArn, CONTEXT_KEY } from './model/names.ts';
 import { type BucketRow, bucketTable } from './model/rows.ts';
 import type { S3 } from './model/s3.ts';
 
+/** The parts of the running S3 service that a renewal uses. */
 interface Started {
   readonly s3: S3;
   readonly roots: S3Roots;
@@ -18,6 +19,7 @@ interface Started {
 export const rootRenewer: Renewer<S3Root, Started> = {
   async renew({ id }, { sealGeneration }, { roots }) {
     const account = accountOfRoot(id);
+    // Renew once per account. Only the row of an account's first root key has the bare account id.
     if (id === account) await roots.renew(account, sealGeneration);
   },
 };

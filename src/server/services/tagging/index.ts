@@ -21,6 +21,7 @@ export const taggingService = defineService({
   model,
   start: (platform: Platform): Tagging => ({
     sources: resourceSources(platform),
+    // One account may use at most half of the slots.
     searches: new FairQueue(SEARCHES_AT_ONCE, { slots: SEARCHES_AT_ONCE / 2 }),
     distinctTags: distinctTagsCache(),
   }),

@@ -1,6 +1,9 @@
 /**
- * Saves a snapshot of the expected states of the rows that authorization depends on, so that startup reads
- * only the end of the audit log: docs/internals/formats/fresh-rows.md.
+ * Saves and loads a snapshot of row states, so that startup reads only the end of the audit log.
+ *
+ * The audit log records the *state* (a hash) of each row that authorization depends on, so that the server
+ * can refuse an outdated row. A `StateMap` holds the current states, with one key per row. See
+ * docs/internals/formats/fresh-rows.md.
  */
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import type { Store } from '../../database/contract.ts';
@@ -20,14 +23,20 @@ type StatesAt = Position & { readonly states: StateMap };
 /** Loads and saves the snapshot of a `StateMap`. A save writes only the changed keys if it can. */
 export class SavedStates {
   readonly #snapshots: Snapshots;
-  /** The snapshot that the changed keys of the map refer to, unless a save has failed since. */
+  /**
+   * The snapshot that was last loaded or saved, to which the next save adds its changes. Undefined after a
+   * failed save.
+   */
   #base: Snapshot | undefined;
 
   constructor(store: Store, authenticator: RowAuthenticator) {
     this.#snapshots = rowSnapshots(store, authenticator);
   }
 
-  /** Loads the snapshot. Returns empty states at index 0 unless it is complete and authentic. */
+  /**
+   * Loads the snapshot. If it is incomplete or not authentic, returns an empty map and the start of the audit
+   * log (index 0).
+   */
   async load(): Promise<StatesAt> {
     for (let base = await this.#snapshots.load(), failed: Snapshot | undefined; ; ) {
       try {
@@ -47,7 +56,8 @@ export class SavedStates {
    * Saves a snapshot. After a failure, the next save replaces all pages.
    * @param current Returns the states to save, or undefined to save nothing.
    * @param isChecked Whether to read every page first, and replace them all if one is damaged.
-   * @throws StoreError, also if another node stores a snapshot, or RowError for a damaged page.
+   * @throws StoreError if the database fails or another node stores a snapshot, or RowError for a damaged
+   * page.
    */
   async save(current: () => StatesAt | undefined, isChecked = false): Promise<void> {
     const known = this.#base;

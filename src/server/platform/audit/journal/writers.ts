@@ -3,6 +3,10 @@
  * its batches sequence numbers. A batch's header also has the count of the writer's acknowledged batches, and
  * the numbers of those still in flight. A hash chain would not work, because commits run concurrently and may
  * fail.
+ *
+ * A later step, *numbering*, gives the stored events their positions in the audit log. It checks each batch
+ * against the writer's state in the *head*, the record that describes the log's current extent. See
+ * docs/internals/formats/journal-blocks.md.
  */
 import type { KeyObject } from 'node:crypto';
 import { DAY_MS } from '../../../../base/clock.ts';
@@ -12,7 +16,7 @@ import type { BatchHeader, Head, WriterState } from './format.ts';
 const HOUR_MS = 3_600_000;
 const KEEP_WRITERS = 32;
 
-/** `unknown`: the store may have the batch, or may still get it. */
+/** The result of storing a batch. With `unknown`, the batch may have been stored, or may still be. */
 export type Outcome = 'stored' | 'refused' | 'unknown';
 
 /** Assigns sequence numbers to the batches of one process, and tracks their outcomes. */
@@ -31,8 +35,8 @@ export class Writer {
   readonly #unknown = new Map<number, number>();
 
   /**
-   * Whether the writer has been idle for an hour. It MUST then be replaced, because the head may drop its
-   * state.
+   * Whether the writer has been idle for an hour. It MUST then be replaced, because the state of an idle
+   * writer is eventually removed from the head.
    */
   get isIdle(): boolean {
     return performance.now() - this.#lastUse > HOUR_MS;
@@ -43,7 +47,10 @@ export class Writer {
     return this.#stored;
   }
 
-  /** Returns the header of the next batch. The caller MUST call `settle` with its number. */
+  /**
+   * Returns the header of the next batch. `base` is the last known size of the audit log. The caller MUST
+   * call `settle` with the batch's number.
+   */
   begin(base: number): BatchHeader {
     for (const [number, until] of this.#unknown)
       if (until < performance.now()) {
@@ -86,6 +93,11 @@ export class WriterStates {
     return this.#writers.get(writer)?.stored;
   }
 
+  /**
+   * Classifies a batch, and records it if it is new. A batch is `stale` if it may be a replay from a writer
+   * whose state was removed: its writer is unknown, and its `base` is below `horizon`, the size of the log at
+   * the last batch of any removed writer.
+   */
   admit(batch: BatchHeader): 'new' | 'repeated' | 'stale' {
     const known = this.#writers.get(batch.writer);
     if (known === undefined && batch.base < this.#head.horizon) return 'stale';
@@ -93,7 +105,8 @@ export class WriterStates {
     const awaited = new Set(state.open);
     if (batch.number >= state.next) {
       const open = batch.open.filter((number) => number >= state.next || awaited.has(number));
-      // Batches that arrived although the writer had no answer yet are not in its count.
+      // The writer counts only acknowledged batches. Add those that it lists as in flight, but that have
+      // already arrived.
       const stored = batch.stored + batch.open.length - open.length;
       this.missing += Math.max(0, stored - state.stored);
       this.#writers.set(batch.writer, { ...state, next: batch.number + 1, open, stored: stored + 1 });

@@ -1,6 +1,7 @@
 /**
- * Backs up HSM clusters at the operator's request, and reports which keys are not in any backup. For the
- * snapshots of clusters that go into the server's own backup, see cluster-images.ts.
+ * Backs up HSM clusters at the operator's request, and reports which keys are not in any backup. These are
+ * CloudHSM backups. An *image* is different: it is the copy of a cluster that goes into the server's own
+ * backup (cluster-images.ts).
  */
 
 import type { AccountRegion } from '../../../../base/ids.ts';
@@ -94,7 +95,7 @@ export class ClusterBackups {
    */
   async describe(made?: Pick<MadeBackups, 'backups' | 'problems'>): Promise<readonly SavedCluster[]> {
     const newest = newestOf(made?.backups ?? (await this.#ready()));
-    // Deleted clusters count too, because they can be restored from their backups.
+    // A deleted cluster is listed only if its backup has just failed.
     const clusters = await this.#clusters(({ id, state }) => state !== 'DELETED' || made?.problems.has(id));
     return Promise.all(
       clusters.map(async (cluster): Promise<SavedCluster> => {
@@ -174,8 +175,8 @@ export class ClusterBackups {
   }
 
   /**
-   * Returns the ids of KMS keys that were created in the HSMs after the backup started; without a backup, of
-   * all.
+   * Returns the ids of the KMS keys that were created in the cluster after the backup started. Without a
+   * backup, it returns the ids of all KMS keys in the cluster.
    */
   async keysSince(cluster: ClusterRecord, backup: Saved | undefined): Promise<readonly string[]> {
     // If a key store is damaged, any key in a store may be in this cluster.
@@ -185,7 +186,7 @@ export class ClusterBackups {
     const keys = scanAllPastDamage(this.#parts.cloudHsm.rows, keyTable, accountRegionPrefix(cluster));
     const missing: string[] = [];
     for await (const { id: row, value } of keys) {
-      // A damaged key may be one of them.
+      // A key whose row is damaged may be in this cluster, so it counts as missing.
       if (value === undefined) missing.push(row.slice(row.lastIndexOf('/') + 1));
       const { inStore, id = '' } = value ?? {};
       if (inStore === undefined || ids?.includes(inStore.id) === false) continue;

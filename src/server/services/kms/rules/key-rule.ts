@@ -17,14 +17,14 @@ import { requireManagedKeyAccess } from './managed-keys.ts';
 
 export interface KeyRule {
   readonly action: `kms:${keyof typeof effects}`;
-  /** The usage that a key must have; absent: any. */
+  /** The usage that the key must have. By default, any usage is accepted. */
   readonly usage?: KeyUsageType;
-  /** Origins of keys that support the operation. Absent: all. */
+  /** The key origins that support the operation. By default, all do. */
   readonly origins?: readonly KeyOrigin[];
   readonly state: StateRuleName;
   /** The operation requires a key spec that supports rotation. */
   readonly rotates?: true;
-  /** The operation changes a shared property of related keys, so replicas refuse it. */
+  /** The operation changes a shared property of a multi-Region key, so replica keys refuse it. */
   readonly primaryOnly?: true;
 }
 
