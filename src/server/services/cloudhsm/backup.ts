@@ -19,18 +19,20 @@ import { isTenantMachine } from './machines/machine.ts';
 /** How long a deleted backup can be restored: "Deleting and restoring backups", CloudHSM user guide. */
 export const PENDING_DAYS = 7;
 
+/** Describes a backup's file. `size` is in bytes, and `keys` is the number of keys in the file. */
 export interface BackupContent {
   readonly size: number;
-  /** Hexadecimal. */
+  /** The hash of the backup's file, in hexadecimal. */
   readonly sha256: string;
   readonly keys: number;
   /**
-   * When the files were written, in milliseconds since the epoch. Absent in the image for a server's backup.
+   * When the files were written, in milliseconds since the epoch. Absent if the file is part of the server's
+   * own backup rather than a CloudHSM backup.
    */
   readonly completed?: number;
   /** Whether the server's seal can decrypt the backup, because the HSM used automatic unlock. */
   readonly hostOpens: boolean;
-  /** The number of changes of each HSM in the backup, by HSM id. */
+  /** How many changes to users and keys each HSM had made at the time of the backup, by HSM id. */
   readonly changes: Readonly<Record<string, number>>;
 }
 
@@ -40,14 +42,19 @@ export interface BackupSource {
   readonly backupId: string;
   /** When the copy was requested, in milliseconds since the epoch. */
   readonly copied: number;
-  /** The size of its file in bytes, so that the copy is charged, and can be refused, before it is made. */
+  /**
+   * The size of the source's file in bytes, so that the copy counts towards the account's storage limit, and
+   * can be refused, before it is made.
+   */
   readonly size?: number;
 }
 
 export interface BackupPolicy {
   /** The policy's JSON, in which the ARNs of users and roles are replaced by their unique ids. */
   readonly document: string;
-  /** The other accounts that an Allow statement names, whatever its conditions. `*` stands for any. */
+  /**
+   * The other accounts that an Allow statement names, whatever its conditions. `*` stands for any account.
+   */
   readonly accounts: readonly string[];
 }
 
@@ -64,10 +71,15 @@ export interface BackupRecord extends AccountRegion {
   readonly neverExpires: boolean;
   readonly hsmType: string;
   readonly mode: ClusterMode;
+  /** Whether the HSMs were unlocked manually (`attended`) or automatically (`unattended`). */
   readonly start: Mode;
+  /** The id of the original cluster, from whose backups all clusters with the same cluster key descend. */
   readonly family: string;
   readonly initialization: Initialization;
-  /** A copy of `ClusterRecord.elsewhere`. If absent, the file is on the server's own machine. */
+  /**
+   * The id of the remote machine that got the cluster's first HSM. If absent, the file is on the server's own
+   * machine.
+   */
   readonly elsewhere?: string;
   /**
    * The remote machines that may have a file of this backup. Defaults to `elsewhere`. A machine is added
@@ -75,7 +87,10 @@ export interface BackupRecord extends AccountRegion {
    * DELETED.
    */
   readonly machines?: readonly string[];
-  /** The hardware HSM that holds the cluster's keys. The backup has only their labels, and the PIN. */
+  /**
+   * The hardware HSM that holds the cluster's keys. The backup has only the keys' labels, and the hardware
+   * HSM's PIN.
+   */
   readonly device?: string;
   readonly tags: readonly Tag[];
   /** Set when the backup is READY. */
@@ -98,6 +113,7 @@ export const hsmBackupTable = defineTable<BackupRecord>({
   sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
+  // Access or the custody report depends on these rows, so the audit log tracks their state.
   isDeciding: true,
   onReset: 'keep',
   token: 'none',
@@ -129,12 +145,15 @@ export const remoteCopiesOf = ({ machines, elsewhere, state }: BackupRecord): re
   machines ?? (elsewhere === undefined || state === 'DELETED' ? [] : [elsewhere]);
 
 /**
- * The highest charge for one backup, in bytes. A host reports the size of its own file, and must not be able
- * to overflow the usage totals.
+ * The highest charge for one backup, in bytes. An HSM host reports the size of its own file, and must not be
+ * able to overflow the usage totals.
  */
 const MAX_CHARGE = 2 ** 32;
 
-/** Returns the bytes that an account pays for a backup. Files on its own machines are free. */
+/**
+ * Returns how many bytes of a backup count towards its account's storage limit. Files on the account's own
+ * machines do not count.
+ */
 export function chargedBytesOf(backup: BackupRecord): number {
   const { state, content, source, elsewhere } = backup;
   const isOnOwnMachines = elsewhere !== undefined && remoteCopiesOf(backup).every(isTenantMachine);

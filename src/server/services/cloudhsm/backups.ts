@@ -1,4 +1,4 @@
-/** Reads backups from the database. */
+/** Reads the records of CloudHSM backups from the database. */
 
 import type { AccountRegion } from '../../../base/ids.ts';
 import { accountRegionPrefix } from '../../../base/ids.ts';

@@ -30,18 +30,26 @@ interface HsmNetwork {
 
 export interface CloudHsm {
   readonly rows: Rows;
+  /** The accounting of storage use, which provides each account's storage limit. */
   readonly ledger: Pick<Ledger, 'storageLimit'>;
   readonly clusters: Clusters;
   readonly backups: Backups;
-  /** The backups of the whole server, which contain the files of HSM backups on its machine. */
+  /**
+   * The backups of the whole server, which contain the files of HSM backups that are stored on the server's
+   * machine.
+   */
   readonly serverBackups: Pick<BackupView, 'keptPeriods'>;
+  /** The connections to the HSM hosts, which are the processes that run HSMs. */
   readonly host: HsmHosts;
+  /** Copies clusters that run on remote machines into the server's backup. */
   readonly images: RemoteImages;
   readonly events: ClusterEvents;
+  /** Schedules background jobs. */
   readonly timers: ClusterTimers;
   readonly clock: Clock;
   readonly network: HsmNetwork;
   readonly authorizer: Authorizer;
+  /** Whether the server is configured to serve the Region. */
   serves(region: Region): boolean;
   /** Returns the hardware HSMs that are attached to the server's own machine. */
   devices(): readonly Device[];

@@ -5,7 +5,8 @@
  * holds the desired state. The state that each HSM reports is tracked in keys/hsm-host/hosts.ts.
  *
  * A "family" is a cluster together with all clusters that were restored from its backups. They share one
- * cluster key.
+ * cluster key, the private key that signs the certificates of their HSMs. The "unlock code" is the secret
+ * that lets an HSM with manual unlock decrypt its keys.
  */
 
 import type { SecretsLocation } from '../../../base/aws/secrets-tag.ts';
@@ -36,9 +37,10 @@ export interface HsmRecord {
   readonly eniId: string;
   /** An address of 127.0.0.0/8, or the port on another machine (rules/addresses.ts). */
   readonly address: string;
-  /** The id of its machine. If absent, it is the cluster's `elsewhere`. */
+  /** The id of the HSM's machine. If absent, the field `elsewhere` of the cluster applies. */
   readonly machine?: string;
   readonly state: 'CREATE_IN_PROGRESS' | 'ACTIVE' | 'DELETE_IN_PROGRESS';
+  /** How the HSM gets its keys: it is the cluster's `first` HSM, it joins others, or it restores a backup. */
   readonly beginning: Bootstrap;
   /** The backup from which the HSM is restored. */
   readonly backupId?: string;
@@ -56,13 +58,13 @@ export interface HsmRecord {
    * small.
    */
   readonly logBytes?: number;
-  /** Set on the last HSM before its removal, once all of the cluster's exports are recorded. */
+  /** Set on the last HSM before its removal, once all key exports from the cluster are recorded. */
   readonly heard?: boolean;
   /** Milliseconds since the epoch. */
   readonly created: number;
   /** When DeleteHsm was called. Later changes of the cluster no longer reach this HSM. */
   readonly deleted?: number;
-  /** The cluster's mode at that time. */
+  /** The cluster's unlock mode (manual or automatic) when DeleteHsm was called. */
   readonly deletedIn?: Mode;
   /** When the owner marked the HSM as lost. Such an HSM is never erased, even if its machine returns. */
   readonly givenUp?: number;
@@ -77,20 +79,25 @@ export interface MachineRecord {
    */
   readonly names: readonly string[];
   /**
-   * For a tenant's machine, the value of `TenantMachine.added` when the machine got the cluster's first HSM.
-   * If the machine is added again later, this value still applies to the cluster.
+   * For a tenant's machine, the time at which the tenant had added it, as recorded when the machine got its
+   * first HSM of this cluster. If the machine is added again later, this value still applies to the cluster.
    */
   readonly added?: number;
-  /** When it got the cluster's first HSM, in milliseconds since the epoch. Rows of 0.4.0 lack it. */
+  /**
+   * When the machine got its first HSM of this cluster, in milliseconds since the epoch. Rows that release
+   * 0.4.0 wrote lack this field.
+   */
   readonly since?: number;
 }
 
+/** The certificates with which a cluster was initialized. */
 export interface Initialization {
-  /** PEM. */
+  /** The cluster's certificate in PEM. `trustAnchor` is the certificate of the CA that issued it. */
   readonly clusterCertificate: string;
   readonly trustAnchor: string;
   /**
-   * The fingerprint of the cluster key that activation generated, if any. No receipt is older than this key.
+   * The fingerprint of the cluster key that activation generated, if any. No export receipt (an HSM's signed
+   * record of a key export) is older than this key.
    */
   readonly activationKey?: string;
   /**
@@ -101,8 +108,9 @@ export interface Initialization {
 }
 
 /**
- * When the tag `lockholm:secrets-on` was last set to each location, in milliseconds since the epoch. Entries
- * are never removed, because copies of the secrets may remain in an earlier location.
+ * The owner declares where a cluster's secrets are stored with the tag `lockholm:secrets-on`. This type
+ * records when the tag was last set to each location, in milliseconds since the epoch. Entries are never
+ * removed, because copies of the secrets may remain in an earlier location.
  */
 export type SecretsHistory = Readonly<Partial<Record<SecretsLocation, number>>>;
 
@@ -146,7 +154,7 @@ export interface ClusterRecord extends AccountRegion {
   readonly subnets: Readonly<Record<string, string>>;
   readonly retentionDays: number;
   readonly sourceBackupId?: string;
-  /** The owner of that backup, if it is another account. */
+  /** The owner of the backup `sourceBackupId`, if it is another account. */
   readonly sourceAccount?: AccountId;
   /** The first cluster of the family: clusters restored from backups have the same cluster key. */
   readonly family: string;
@@ -158,11 +166,17 @@ export interface ClusterRecord extends AccountRegion {
   readonly machines?: readonly MachineRecord[];
   /** In rows without `machines`: the names of the machine `elsewhere`. */
   readonly machineNames?: readonly string[];
-  /** PEM; set from the first HSM until the cluster is initialized. */
+  /**
+   * The certificate signing request in PEM. It is present from the creation of the first HSM until the
+   * cluster is initialized.
+   */
   readonly csr?: string;
   /** The input of InitializeCluster. It is not valid yet in state INITIALIZE_IN_PROGRESS. */
   readonly initialization?: Initialization;
-  /** The fingerprints of the cluster's key and its predecessors, newest first. Key stores pin the first. */
+  /**
+   * The fingerprints of the cluster's key and its predecessors, newest first. Custom key stores accept only
+   * HSMs that the newest key has certified.
+   */
   readonly clusterKeys?: readonly string[];
   readonly tags: readonly Tag[];
   readonly secretsOn?: SecretsHistory;
@@ -187,7 +201,7 @@ export interface ClusterRecord extends AccountRegion {
    * otherwise cause unlimited commits.
    */
   readonly wasCutShort?: boolean;
-  /** When the next daily backup is due; set since the activation. */
+  /** When the next daily backup is due. It is first set when the cluster is activated. */
   readonly nextBackup?: number;
 }
 
@@ -197,6 +211,7 @@ export const clusterTable = defineTable<ClusterRecord>({
   sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
+  // Access or the custody report depends on these rows, so the audit log tracks their state.
   isDeciding: true,
   onReset: 'keep',
   token: 'none',
@@ -211,7 +226,7 @@ export const clusterTable = defineTable<ClusterRecord>({
 });
 export type StoredCluster = Stored<ClusterRecord>;
 
-/** Addresses that HSMs listen on. */
+/** An index from each address that an HSM listens on to that HSM. */
 export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({
   name: 'hsm-address',
   sources: [
@@ -255,6 +270,7 @@ export const changeHsm = (
 export const membersOf = ({ hsms }: ClusterRecord): readonly HsmRecord[] =>
   hsms.filter(({ state }) => state !== 'DELETE_IN_PROGRESS');
 
+/** Returns where an HSM runs. `machine` is undefined for the server's own machine. */
 export const locationOf = ({ account, elsewhere }: ClusterRecord, hsm: HsmRecord): Location => ({
   account,
   machine: hsm.machine ?? elsewhere,

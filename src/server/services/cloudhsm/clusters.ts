@@ -19,10 +19,12 @@ export const hsmLimitTable = defineTable<Record<string, never>>({
   sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
+  // Access or the custody report depends on these rows, so the audit log tracks their state.
   isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  // Each row counts towards its account's storage limit.
   charges: toAccountOfId,
 });
 
@@ -75,6 +77,7 @@ export class Clusters {
   }
 }
 
+/** The numbers of clusters and HSMs that an account has in a Region. */
 export interface Counted {
   readonly clusters: number;
   readonly hsms: number;

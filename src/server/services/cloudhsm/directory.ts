@@ -34,7 +34,8 @@ export interface HsmEntry {
   /** SHA-256 of the public key, hexadecimal; empty while it is not known. */
   readonly identity: string;
   /**
-   * The fingerprint of the cluster key that must have issued the HSM's certificate. Undefined while unknown.
+   * The fingerprint of the cluster's signing key, which must have issued the HSM's certificate. Undefined
+   * while unknown.
    */
   readonly clusterKey?: string | undefined;
   /** The certificates that the HSM must present; undefined before the cluster is initialized. */
@@ -47,15 +48,17 @@ export interface HsmEntry {
 export interface ClusterEntry extends AccountRegion {
   readonly id: string;
   readonly state: NonNullable<Cluster['State']>;
+  /** Whether the HSMs are unlocked manually (`attended`) or automatically (`unattended`). */
   readonly start: Mode;
   /** PEM of the customer's present CA; undefined before the cluster is initialized. */
   readonly trustAnchor: string | undefined;
   /**
-   * The original certificate in PEM. The next fields hold its SHA-256 and that of its key. Clusters that were
-   * restored from backups share all three with their source.
+   * The original certificate in PEM. `clusterCertificateFingerprint` is its SHA-256, and `firstKey` is the
+   * SHA-256 of its key. Clusters that were restored from backups share all three with their source.
    */
   readonly clusterCertificate: string | undefined;
   readonly clusterCertificateFingerprint: string | undefined;
+  /** Whether a hardware HSM holds the cluster's keys. */
   readonly hasDevice?: boolean;
   readonly firstKey: string | undefined;
   /** The id of the original cluster, which differs from `id` if this one was restored from a backup. */
@@ -81,7 +84,7 @@ export class ClusterDirectory {
     return found === undefined || found.value.state === 'DELETED' ? undefined : this.#entry(found.value);
   }
 
-  /** Waits until the server's backup has the cluster's current keys. See `RemoteImages.awaitImage`. */
+  /** Waits until the server's backup has the cluster's current keys. */
   async awaitBackup(accountRegion: AccountRegion, id: string): Promise<void> {
     const found = await this.#parts.clusters.get(accountRegion, id);
     if (found !== undefined) await this.#parts.images.awaitImage(found.value);

@@ -7,7 +7,7 @@ import type { RowsChange } from '../../platform/database/rows-contract.ts';
 
 /**
  * The event names. Those that do not explain themselves are:
- * - `UpdateCluster`: the row was updated from the reports of its HSMs.
+ * - `UpdateCluster`: the cluster's record was updated from the reports of its HSMs.
  * - `RecordExports`, `RecordUnwrapped`: keys were exported from the HSMs, or unwrapped into them.
  * - `RecordAuditHead`: the latest hash of an HSM's own audit log was recorded.
  */
@@ -31,7 +31,7 @@ export interface ClusterEvent extends AccountRegion {
   readonly name: ClusterEventName;
   readonly resources: readonly string[];
   readonly additionalEventData: JsonObject;
-  /** See `ServiceEvent.isRequested`. */
+  /** Set if a tenant caused the change, which is then subject to the account's storage limit. */
   readonly isRequested?: true;
 }
 

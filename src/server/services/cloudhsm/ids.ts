@@ -6,7 +6,9 @@ import { randomUUID } from '../../../base/crypto/random.ts';
 import { type AccountRegion, PARTITION } from '../../../base/ids.ts';
 
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567';
+/** The number of random characters in the id of a cluster, an HSM or a backup. */
 const LENGTH = 11;
+/** The number of hexadecimal digits in the id of a network resource. */
 const HEX = 17;
 
 type Kind = 'cluster' | 'hsm' | 'backup';

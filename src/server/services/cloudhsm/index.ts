@@ -1,6 +1,6 @@
 /**
- * Defines the AWS CloudHSM v2 service, and exports what other directories may use. A server reset keeps the
- * service's tables, because the HSM processes keep running.
+ * Defines the AWS CloudHSM v2 service, and exports what other directories may use. The reset of a `--dev`
+ * server keeps the service's tables, because the HSM processes keep running.
  */
 
 import * as model from '../../../base/aws/shapes/cloudhsmv2.ts';
@@ -49,11 +49,15 @@ export const cloudHsmService = defineService({
   tables: [clusterTable, hsmBackupTable, hsmsByAddress, hsmLimitTable, tenantMachineTable],
   resources: [clusterResource, backupResource],
   operations: Object.values(operations),
+  // The access to data that each action gives, for the custody report.
   effects,
+  // What an account at its storage limit may still call. `overdraft` charges the call to a small daily
+  // allowance.
   atLimit: { RestoreBackup: 'allowed', PutResourcePolicy: 'overdraft' },
   inConsole: 'all',
   // A backup's file refers to no other files, and a reset keeps it.
   content: { listedFiles: async () => [], free: () => undefined },
+  // The service has no section in init files (which declare resources to create).
   init: 'none',
   problems: cloudHsmProblems,
   jobs: (started) => cloudHsmJobs(started),

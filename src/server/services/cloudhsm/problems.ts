@@ -1,4 +1,7 @@
-/** Defines the monitoring alerts for HSMs, clusters and hardware HSMs, and how each one is detected. */
+/**
+ * Defines the monitoring alerts for HSMs, clusters and hardware HSMs, and how each one is detected. `minutes`
+ * is how long a problem must last before its alert fires.
+ */
 
 import { DAY_MS } from '../../../base/clock.ts';
 import type { Problems } from '../../platform/service/problems.ts';

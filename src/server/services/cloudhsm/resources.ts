@@ -22,6 +22,7 @@ const tagging: Omit<TagAccess<object>, 'of'> = {
   untag: (ResourceId, TagKeyList) => ['UntagResource', { ResourceId, TagKeyList }],
 };
 
+/** Explains why a legal order cannot obtain the keys in a cluster or a backup. */
 const disclosure = {
   withheld:
     'Keys in an HSM are used only by its users, and orders never use a login. The custody report shows who can reach the HSMs.',

@@ -11,8 +11,9 @@ import { tagError } from './errors.ts';
 
 /**
  * Returns the fields of the cluster's row that change because of new tags. `cluster` is undefined during
- * CreateCluster. Throws CloudHsmTagException for an unknown location, and for the value `keeper` unless the
- * cluster has manual unlock and a quorum.
+ * CreateCluster. Throws CloudHsmTagException for an unknown location, and for the value `keeper` (only a
+ * designated holder has the code that unlocks the HSMs) unless the cluster has manual unlock and requires a
+ * quorum of administrators.
  */
 export function recordSecretsTag(
   tags: readonly Tag[],
@@ -22,7 +23,7 @@ export function recordSecretsTag(
   const tag = tags.find(({ Key }) => Key === SECRETS_TAG);
   if (tag === undefined) return {};
   const before = cluster?.secretsOn ?? {};
-  // Keep the statements in order even if the clock was set back.
+  // Keep the declarations in order even if the clock was set back.
   const time = Math.max(now, Math.max(...Object.values(before)) + 1);
   if (tag.Value === WITH_HOLDER) {
     if (!cluster?.quorum || cluster.start !== 'attended')

@@ -82,7 +82,11 @@ export function bindCloudHsm({
   return { cloudHsm, clusters: new ClusterDirectory(cloudHsm), reconciler };
 }
 
-/** Returns the handlers, by job kind, for the jobs that `clusterTimers` schedules. */
+/**
+ * Returns the handlers, by job kind, for the jobs that `clusterTimers` schedules. `destructive` marks a job
+ * that destroys data at a set time, and so waits after a clock jump. With `needs-trust`, it waits for as long
+ * as the clock is in doubt.
+ */
 export const cloudHsmJobs = (parts: CloudHsm) =>
   handlersOf<ClusterJobs>({
     'hsm-create-cluster': { destructive: false, run: (job) => finishCreation(job, parts) },
@@ -99,8 +103,13 @@ export const cloudHsmJobs = (parts: CloudHsm) =>
     },
   });
 
+/** How often to check whether the setting `hsm-allow-list` has changed. */
 const ALLOW_LIST_MS = 2_000;
 
+/**
+ * Connects to the HSM machines that tenants have added, and updates the connections when their database rows
+ * change. The change feed reports `unknown` if any row may have changed.
+ */
 async function followMachines(platform: Platform): Promise<MachineConnections> {
   const machines = new MachineConnections(platform);
   platform.feed.watch(tenantMachineTable, (changes) =>

@@ -19,8 +19,8 @@ import { limitExceeded, tagError } from './errors.ts';
  */
 export const MODE_TAG = 'lockholm:mode';
 /**
- * The networks from which clients may connect to a cluster's HSMs, separated by spaces. It replaces a
- * security group.
+ * The networks from which clients may connect to a cluster's HSMs, separated by spaces. The tag takes the
+ * place of AWS's security group.
  */
 export const CLIENT_NETWORKS_TAG = 'lockholm:client-networks';
 const OWN = 'lockholm:';
@@ -60,8 +60,8 @@ export function requireValidNetworks(tags: readonly Tag[]): void {
 }
 
 /**
- * Returns the client networks; empty if all are allowed. A malformed one, stored by an earlier version,
- * admits no client.
+ * Returns the allowed client networks, or an empty list if all are allowed. A malformed network, stored by an
+ * earlier version, admits no client.
  */
 export const clientNetworksOf = (tags: readonly Tag[]): readonly string[] =>
   statedNetworks(tags).map((network) => (isNetwork(network) ? network : '0.0.0.0'));

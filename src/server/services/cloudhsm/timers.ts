@@ -8,6 +8,9 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { unschedule } from '../../platform/jobs/job-record.ts';
 import { schedulerOf } from '../../platform/service/jobs.ts';
 
+/**
+ * The payload of a job, which identifies the cluster to work on. The next two types add an HSM or a backup.
+ */
 export interface ClusterTimer extends AccountRegion {
   readonly clusterId: string;
 }

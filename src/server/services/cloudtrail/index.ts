@@ -38,9 +38,12 @@ export const cloudTrailService = defineService({
   ],
   // Events have names and encryption contexts, but no content, keys or secrets.
   effects: { LookupEvents: 'none', DescribeTrails: 'none', ListTrails: 'none' },
+  // The defaults decide what an account at its storage limit may still call.
   atLimit: {},
   inConsole: 'all',
+  // The service has no files outside the database.
   content: 'none',
+  // The service has no section in init files (which declare resources to create), and no monitoring alerts.
   init: 'none',
   problems: 'none',
   jobs: () => ({}),

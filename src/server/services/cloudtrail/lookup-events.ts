@@ -28,7 +28,8 @@ export const lookupEvents = operationsOf<typeof model, LogSearch>()('LookupEvent
     const EndTime = input.EndTime && Math.floor(input.EndTime / 1000) * 1000 + 999;
     return search.list(account, { ...input, EndTime }, input.MaxResults ?? MAX_RESULTS, (parsed) => {
       const { envelope } = parsed;
-      // The operator's actions belong to no Region, and a tenant must not miss them.
+      // Include the operator's actions (`LockholmEvent`) in every Region, because they belong to no Region,
+      // and a tenant must not miss them.
       if (envelope.region !== region && envelope.type !== 'LockholmEvent') return undefined;
       if (categoryOf(envelope) === 'Data') return undefined;
       const event = eventOf(parsed);

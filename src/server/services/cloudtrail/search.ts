@@ -29,14 +29,19 @@ export interface SearchRequest {
 export interface SearchResult {
   /** Absent if the search reached the end of the log. */
   readonly NextToken?: string;
-  /** A token for a later search, oldest first, of the events that were written after this page began. */
+  /**
+   * A page token for following the log. It returns the events that were written after this page began, oldest
+   * first.
+   */
   readonly FollowToken: string;
 }
 
 /** Receives an event and its size in bytes. Returning `full` ends the page before this event. */
 export type Visitor = (event: ParsedEvent, bytes: number) => 'full' | undefined;
 
+/** The most searches that one account can have running or waiting. */
 const PER_ACCOUNT = 8;
+/** The most searches that run at the same time, over all accounts. */
 const AT_ONCE = 2;
 const refusal = () => new ServiceError('ThrottlingException', 'Rate exceeded');
 /** A page ends after this time even if it is empty, so that other accounts get their turn. */
@@ -93,7 +98,11 @@ export class LogSearch {
     };
   }
 
-  /** Returns one page of digests, or of the entries that they cover. Rejects with ThrottlingException. */
+  /**
+   * Returns one page of digests, or of the entries that they cover. A digest is a periodic log entry with a
+   * hash of one account's entries, with which a tenant can verify its part of the log. Rejects with
+   * ThrottlingException.
+   */
   async entries(
     account: AccountId,
     { From, To, Digests }: ListLogEntriesRequest,

@@ -13,23 +13,26 @@ import type { JournalEntry } from '../../platform/audit/contract.ts';
 /** Returns an event as its account may see it, or undefined if it is hidden. */
 export function tenantView(event: ParsedEvent): ParsedEvent | undefined {
   const { type, name, errorCode, shared } = event.envelope;
-  // Earlier versions counted the uses by legal orders, whose notice may still be delayed.
+  // Hide these counts of key uses. In earlier versions they included uses under a legal order, of which the
+  // tenant may not be notified yet.
   if (name === 'CounterSessionClosed') return undefined;
-  // Digests serve verification, and would add an event to every minute of a search.
+  // Hide digests, the periodic hashes of an account's events. They serve only verification, and would add an
+  // event to every minute of a search.
   if (name === ACCOUNT_DIGEST && type === 'LockholmEvent') return undefined;
   if (name === 'CallsThrottled') return withoutThrottledResources(event);
-  // One action of the operator can concern several accounts, and each has a copy of the whole event.
+  // One action of the operator can concern several accounts, and each account has a copy of the whole event.
   if (type === 'LockholmEvent') return withoutForeignResources(event, undefined);
-  // A refused call would reveal that another account's key or role exists, and which key an alias names. Only
-  // an authorised call is shared with the owner.
+  // Hide other accounts' resources in a refused call, which would reveal that a key or role exists, and which
+  // key an alias names. `shared` is set only if the call was authorized, and so was also logged for the
+  // resource's owner.
   if (errorCode !== undefined && shared === undefined)
     return withoutForeignResources(event, event.body?.requestParameters);
   return event;
 }
 
 /**
- * Returns the hashed bytes of a digest, or of an entry that digests cover. A body is shown whole or not at
- * all.
+ * Returns the hashed bytes of a digest, or of an entry that digests cover. An entry has an envelope (its
+ * summary) and a body. The body is left out if the tenant may not see all of it.
  */
 export function hashedView(entry: JournalEntry): LogEntry {
   const own = isOwnEvent(entry) && !isDigest(entry) ? parseEvent(entry) : undefined;

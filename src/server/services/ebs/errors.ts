@@ -61,7 +61,9 @@ export function creationFailure(error: unknown): never {
 }
 
 /**
- * Returns a handler for the volume host's errors. Another call may have completed or deleted the snapshot.
+ * Returns a function that rethrows the volume host's errors as EBS errors. The host can fail because another
+ * call has completed or deleted the snapshot, or because the account's share of the disk (`over-share`) or
+ * the whole disk is full.
  */
 export const hostFailure =
   (id: string) =>

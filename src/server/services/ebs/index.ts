@@ -38,6 +38,7 @@ export const ebsService = defineService({
   tables: [blockTable],
   resources: [],
   operations: Object.values(operations),
+  // The access to data that each action gives, for the custody report.
   effects: {
     GetSnapshotBlock: 'reads',
     // The new snapshot has the content of its parent.
@@ -47,9 +48,12 @@ export const ebsService = defineService({
     PutSnapshotBlock: 'none',
     CompleteSnapshot: 'none',
   },
+  // What an account at its storage limit may still call.
   atLimit: { PutSnapshotBlock: 'allowed', CompleteSnapshot: 'allowed' },
   inConsole: [],
+  // The service has no files outside the database.
   content: 'none',
+  // The service has no section in init files (which declare resources to create), and no monitoring alerts.
   init: 'none',
   problems: 'none',
   jobs: uploadJobs,

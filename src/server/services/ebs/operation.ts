@@ -22,7 +22,10 @@ const states = {
   uploaded: ({ state, upload }: SnapshotRecord) => upload !== undefined && state !== 'error',
 };
 
-/** Resolves the member SnapshotId. A snapshot that another account shares can only be read. */
+/**
+ * Looks up the snapshot that SnapshotId names, and requires the state `wanted`. A snapshot that another
+ * account shares can only be read.
+ */
 export const onSnapshot =
   (
     wanted: keyof typeof states,

@@ -34,7 +34,7 @@ export function rangeOf(
   return { from, limit: MaxResults };
 }
 
-/** Returns the members that both listings have. */
+/** Returns the response members that ListSnapshotBlocks and ListChangedBlocks share. */
 export const pageOf = ({ id, size }: SnapshotRecord, next: number | undefined, now: number) => ({
   BlockSize: BLOCK_SIZE,
   VolumeSize: size,

@@ -30,6 +30,7 @@ export const blockTable = defineTable<{
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  // Each row counts towards its account's storage limit.
   charges: toAccountOfId,
 });
 
@@ -82,6 +83,7 @@ async function endUpload(rows: Rows, upload: Upload, now: number): Promise<void>
       ),
     );
   }
+  // The upload has ended, so delete its block rows.
   for (;;) {
     const page = await rows.scan(blockTable, `${rowId}/`, { limit: 500 });
     if (page.length === 0) return;

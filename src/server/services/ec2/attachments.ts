@@ -6,7 +6,7 @@
  * stay reachable after the API reports it as detached. So an attachment is committed before the host exports
  * it, and is removed from its row only after its export has ended. If a call is interrupted between the two
  * steps, `settle` or `reconcile` completes it. On the leader, `reconcile` starts missing exports and ends
- * exports that have no row.
+ * exports that have no row. A `Term` is one period in which this node is the leader.
  */
 
 import { randomBytes } from '../../../base/crypto/random.ts';
@@ -58,7 +58,7 @@ function beginDetaching(volume: Stored<VolumeRecord>): RowsChange {
 export class Attachments {
   readonly #platform: Platform;
   readonly #failures = new Map<string, string>();
-  /** The slot of each AttachVolume that is running. */
+  /** The slot that each running AttachVolume has reserved. Slots number the attachments of an account. */
   readonly #reserved = new Set<string>();
   /** The requests for exports that the host has not answered yet. */
   readonly #exporting = new Set<Promise<unknown>>();
@@ -115,6 +115,7 @@ export class Attachments {
    */
   async disconnect(): Promise<void> {
     const { rows, volumeHost } = this.#platform;
+    // `callIf` sends the request only if this still returns true.
     const isDue = async (): Promise<boolean> => {
       await this.#term?.confirm();
       return this.#isPaused;
@@ -151,8 +152,8 @@ export class Attachments {
   }
 
   /**
-   * Exports a committed attachment, unless it is exported already. Returns its address. With `term`, it
-   * rejects once another node leads.
+   * Exports a committed attachment, unless it is exported already. Returns its address. If `term` is given,
+   * it rejects once another node is the leader.
    */
   async serve(volume: Named, attachment: Attachment, key: Uint8Array | undefined, term?: Term) {
     const { rows, volumeHost, peers } = this.#platform;
@@ -178,8 +179,8 @@ export class Attachments {
         throw new VolumeError('unavailable', 'a connection key was revoked meanwhile');
       return current !== undefined;
     };
-    // Remove the copy's source image, so that a former leader's copy job cannot refill blocks that the client
-    // has trimmed.
+    // If the volume was made by copying blocks, remove the source image of that copy, so that a former
+    // leader's copy job cannot refill blocks that the client has trimmed.
     if (peers !== undefined) await volumeHost.call('remove', { id: sourceImageOf(id) });
     // Check the row again, because a restarted host has no record of ended attachments or revoked keys.
     const address = await this.#unlessPaused(() =>
@@ -207,8 +208,8 @@ export class Attachments {
 
   /**
    * Returns the secret from which an unencrypted volume's pre-shared keys are derived, in place of a data
-   * key. It is a MAC from the key engine, so a copy of the database gives no access to the live volume. No
-   * table has this name, so the MAC is never stored.
+   * key. The secret is the MAC that an engine computes for a made-up database row, so a copy of the database
+   * gives no access to the live volume. No table is named `attachment-secret`, so the MAC is never stored.
    */
   async #secretOf({ id }: Attachment): Promise<Uint8Array> {
     const rows = [{ table: 'attachment-secret', id, version: 1, content: new Uint8Array() }];
@@ -230,6 +231,7 @@ export class Attachments {
     return retryConflicts(async () => {
       const found = await findVolume(rows, name, name.id);
       const mark = await findDetachMark(rows, name);
+      // The volume was marked for detachment while its row was damaged, so begin that detachment now.
       if (mark !== undefined) {
         await rows.commit(joinChanges(settingTable.delete(mark), found ? beginDetaching(found) : {}));
         return this.settle(name);
@@ -290,6 +292,7 @@ export class Attachments {
     if (!isComplete) this.#timer = setTimeout(this.reconcile, pauseAfter(this.#incompleteRuns)).unref();
   });
 
+  /** Makes the host's exports match the attachments. Returns whether all attachments are exported. */
   async #compare(term: Term): Promise<boolean> {
     const { rows, volumeHost, peers } = this.#platform;
     if (volumeHost.state === 'unused' && (await rows.count(deviceTable, '')) === 0) return true;
@@ -300,7 +303,7 @@ export class Attachments {
     await peers?.catchUp();
     const missing = new Set<string>();
     for await (const { id: row, value } of scanAllPastDamage(rows, volumeTable, '')) {
-      // A damaged volume keeps its export, and gets no new one.
+      // A volume whose row is damaged keeps an existing export, but is not exported again.
       if (value === undefined)
         for (const { id, attachment } of exported) if (row.endsWith(`/${id}`)) unclaimed.delete(attachment);
       if (value?.attachment?.state !== 'attached') continue;

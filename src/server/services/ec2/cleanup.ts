@@ -50,7 +50,11 @@ export const scheduleFor = (
 export const release = ({ account, region }: AccountRegion, holdings: Holdings, due: number): RowsChange =>
   schedule('release-images', holdings.images[0] ?? account, { account, region, ...holdings }, due);
 
+/** Returns the id of the temporary image from which blocks are copied into the image `id`. */
 export const sourceImageOf = (id: string): string => `source-${id}`;
+/**
+ * Returns the images and grants to remove with a volume or snapshot, including those of an unfinished copy.
+ */
 export const holdingsOf = ({ id, copy }: ImageRecord): Holdings => ({
   images: copy ? [id, sourceImageOf(id)] : [id],
   grants: copy?.grants ?? [],
@@ -95,7 +99,8 @@ export class Undo implements AsyncDisposable {
     const id = assertDefined(change.put?.[0]?.id, 'job id');
     await rows.commit(change);
     const job = await rows.get(jobTable, id);
-    // The job is not due for 15 minutes, so it can have started only if the clock has jumped.
+    // The job's row keeps version 1 until the job starts. The job is not due for 15 minutes, so it can have
+    // started only if the clock has jumped.
     if (job?.version !== 1) throw new Error('the clock jumped during the call');
     this.#jobs.push({ id, holdings, cancel: jobTable.delete(job) });
   }

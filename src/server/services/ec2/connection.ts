@@ -1,6 +1,7 @@
 /**
  * GetVolumeConnection and RevokeVolumeConnection, which issue and revoke the pre-shared keys with which
- * clients connect to an attached volume. Both belong to the `lockholm` service.
+ * clients connect over TLS to an attached volume. Each principal gets its own key. Both belong to the
+ * `lockholm` service.
  */
 
 import type * as model from '../../../base/aws/shapes/lockholm.ts';
@@ -18,6 +19,7 @@ import { arnOf, findVolume, volumeResource } from './resources.ts';
 import { onAttachment, volumeTarget } from './rules/targets.ts';
 import { type VolumeRecord, volumeTable } from './tables.ts';
 
+/** The most pre-shared keys that one attachment can ever have. */
 const MAX_KEYS = 100;
 const operation = operationsOf<typeof model, { readonly ec2: Ec2 }>();
 
@@ -69,7 +71,8 @@ export const getVolumeConnection = operation('GetVolumeConnection', {
     const isNew = number === before.keyHolders.length;
     const attachment = isNew ? { ...before, keyHolders: [...before.keyHolders, holder] } : before;
     using key = await openKey(ec2, dataKey, arnOf(found.value));
-    // Concurrent callers export the same new key, but only the one whose commit succeeds receives it.
+    // Concurrent callers give the same new pre-shared key to the volume host, but only the caller whose
+    // commit succeeds receives that key.
     const { host, port } = await ec2.attachments
       .serve(found.value, attachment, key.bytes)
       .catch((error: unknown) => {

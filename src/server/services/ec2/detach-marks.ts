@@ -3,7 +3,7 @@
  *
  * Restoring the server, or marking the volume host as lost, detaches all volumes. A damaged row cannot record
  * that, and its repair would bring the attachment back. So a separate row marks the volume. A marked volume
- * is not exported, and `Attachments.settle` detaches it as soon as its row is readable.
+ * is not served to clients, and `Attachments.settle` detaches it as soon as its row is readable.
  */
 
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';

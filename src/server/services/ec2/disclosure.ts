@@ -55,6 +55,7 @@ function* allBlocks(size: number): Generator<number> {
   for (let index = 0; index < size / BLOCK_SIZE; index++) yield index;
 }
 
+/** Yields the indexes of the blocks that have content, and skips the holes. */
 async function* mappedBlocks(host: Platform['volumeHost'], id: string): AsyncGenerator<number> {
   for (let from = 0; ; ) {
     const { blocks, next } = await host.call('listBlocks', { id, from, limit: MAX_PAGE });

@@ -1,7 +1,7 @@
 /**
  * Exchanges disk usage between the volume host and the ledger, which tracks each account's storage. Together
- * they limit an account to one default share of the disk, for its volumes and its other data. See
- * docs/internals/decisions/ledger.md.
+ * they limit an account to its default share of the disk, which covers both its volumes and its other data.
+ * See docs/internals/decisions/ledger.md.
  */
 import { statSync } from 'node:fs';
 import { repeatSerially } from '../../../base/scheduling/repeat.ts';
@@ -28,8 +28,8 @@ function isOnDataDisk({ volumeHost, live }: Parts): boolean {
 }
 
 /**
- * Returns the account and its other disk usage, for a volume host request that can add blocks or copy a block
- * map.
+ * Returns the account and the bytes that it uses outside its volumes. Every request to the volume host that
+ * can use more disk space includes this result.
  */
 export async function writerOf(parts: Parts, account: string): Promise<Writer> {
   const held = await parts.ledger.heldOfShare(account);
@@ -38,8 +38,8 @@ export async function writerOf(parts: Parts, account: string): Promise<Writer> {
 }
 
 /**
- * Passes the host's block counts to the ledger, and the current usage of accounts with attached volumes to
- * the host.
+ * Tells the ledger how many bytes each account has written to volumes. Then sends the volume host the other
+ * disk usage of each account that has an attached volume.
  */
 export async function exchangeUsage(parts: Parts): Promise<void> {
   const { ledger, volumeHost } = parts;
@@ -52,7 +52,9 @@ export async function exchangeUsage(parts: Parts): Promise<void> {
   for (const account of attached) await volumeHost.call('updateWriter', await writerOf(parts, account));
 }
 
-/** Repeats the exchange until the server stops. An outage of the host or the store is reported elsewhere. */
+/**
+ * Repeats the exchange until the server stops. An outage of the host or the database is reported elsewhere.
+ */
 export function startExchange(platform: Platform): void {
   const { signal } = platform.closing.adopt(new AbortController(), (stop) => stop.abort());
   const report = (error: Error) => platform.log.debug('written blocks could not be counted', { error });

@@ -26,7 +26,7 @@ export interface Disk
   extends Pick<ImageRecord, 'id' | 'account' | 'region' | 'pool' | 'created' | 'dataKey' | 'earlier'> {
   readonly kind: 'volume' | 'snapshot';
   readonly arn: string;
-  /** The version of its row. */
+  /** The version of its database row. */
   readonly version: number;
   /** In bytes. */
   readonly size: number;
@@ -38,6 +38,7 @@ export interface Disk
   readonly attachment?: Attachment | undefined;
 }
 
+/** The record of a volume or of a snapshot. */
 type Either = ImageRecord & Partial<VolumeRecord & SnapshotRecord>;
 const tables = [volumeTable.as<Either>(), snapshotTable.as<Either>()];
 
@@ -60,8 +61,8 @@ export async function listDisks(rows: Pick<Rows, 'scan'>, prefix = ''): Promise<
 }
 
 /**
- * Finds a volume or snapshot by its id, its ARN or `ACCOUNT/REGION/ID`. A name without an account needs a
- * scan.
+ * Finds a volume or snapshot by its id, its ARN or `ACCOUNT/REGION/ID`. A name without an account requires a
+ * scan of all disks.
  */
 export async function findDisk(rows: Rows, name: string): Promise<Disk | undefined> {
   const id = name.slice(name.lastIndexOf('/') + 1);
@@ -87,7 +88,7 @@ export async function* settleRestoredDisks(
       if (isDamaged(row)) {
         const name = parseRowId(row.id);
         if (name && isWellFormed('vol', name.id)) yield await markForDetaching(rows, name, now);
-        // The job fails until the row is repaired.
+        // A job sets the `error` state instead. It fails, and is retried, until the row is repaired.
         if (name && !(await hasImage(name.id))) yield scheduleFor('check-image', name, now);
         continue;
       }
@@ -106,6 +107,7 @@ function parseRowId(row: string): Named | undefined {
   return isValid ? { account, region, id } : undefined;
 }
 
+/** Returns the change that detaches one restored disk, and sets the `error` state if its content `isLost`. */
 export function settleRestoredDisk(
   table: Table<Either>,
   row: Stored<Either>,

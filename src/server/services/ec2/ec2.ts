@@ -13,7 +13,10 @@ export interface Ec2 extends Platform {
 
 const define = operationsOf<typeof model, Ec2>();
 
-/** Defines an operation. With DryRun, it ends once it has been authorised. */
+/**
+ * Defines an operation. A call with DryRun fails with DryRunOperation after authorization, and changes
+ * nothing.
+ */
 export const operation: typeof define = (name, row) => {
   const defined = define(name, {
     ...row,

@@ -3,7 +3,7 @@ import type { Effects } from '../../platform/service/effects.ts';
 /**
  * Declares for the custody report how each EC2 operation can give access to data. Copying counts as reading,
  * because the source's policies do not cover the copy. Changing tags, size or type can change which policies
- * apply.
+ * apply, so it counts as control of the resource (`resource`).
  */
 export const effects = {
   AttachVolume: 'reads',

@@ -14,6 +14,7 @@ export const unsupported = (what: string) =>
 /** Rethrows an error. A volume host error that a client can act on is translated to EC2's code for it. */
 export function rethrowForClient(error: unknown): never {
   const code = error instanceof VolumeError ? error.code : undefined;
+  // The account has used up its share of the disk.
   if (code === 'over-share') throw new ServiceError('ResourceLimitExceeded', messageOf(error));
   if (code === 'full')
     throw new ServiceError('InsufficientVolumeCapacity', "The server's disk is full.", 'server', error);

@@ -14,7 +14,8 @@ import type { RegisteredMachine } from '../../platform/machines/register.ts';
 
 interface HostRecord {
   /**
-   * The id of the host that has the volumes, or had them until it was marked as lost. Empty if there is none.
+   * The id of the host that has the volumes, or had them until it was marked as lost. Empty if there is no
+   * such host.
    */
   readonly id: string;
   /** Every name or address under which a node has reached a host. */
@@ -23,24 +24,27 @@ interface HostRecord {
   readonly givenUp?: readonly string[];
   /** The hosts that were enrolled or retired after version 0.4.0, which did not record names per host. */
   readonly history?: readonly HostHistory[];
-  /** The pre-shared keys that nodes have used since 0.4.0, with the present one last. */
+  /** The pre-shared keys that nodes have used since 0.4.0, with the current key last. */
   readonly keys?: readonly HostKey[];
 }
 
 /**
- * A pre-shared key's period of use. Each time is that of the seal rotation after a theft, or 0 if there was
- * no theft.
+ * When a pre-shared key between the nodes and the host was in use, relative to thefts of the server. A theft
+ * is dated by the seal rotation that followed it. Both fields hold such a time, or 0 if there was no theft.
  */
 interface HostKey {
-  /** See `presharedKeyId`. */
+  /** A text that identifies the key, and is not secret. */
   readonly id: string;
   /** The key was still in use after this time. */
   readonly usedAfter: number;
-  /** The previous key was still in use after this time, so no earlier copy of a node contains this key. */
+  /**
+   * The previous key was still in use after this time, so a copy of a node that was stolen before then does
+   * not contain this key.
+   */
   readonly newAfter: number;
 }
 
-/** Times are milliseconds since the epoch. */
+/** One host's names, and when it was enrolled (`admitted`) and retired, in milliseconds since the epoch. */
 interface HostHistory {
   readonly id: string;
   readonly names: readonly string[];
@@ -79,7 +83,7 @@ export async function registeredVolumeHosts(rows: Pick<Rows, 'get'>): Promise<re
   const { givenUp = [], history = [], keys = [] } = record;
   const ids = new Set([...givenUp, ...history.map(({ id }) => id), ...(record.id ? [record.id] : [])]);
   const hosts = Array.from(ids, (id) => historyOf(record, id));
-  // A restore of 0.4.0 kept the names of the earlier host, but not its id.
+  // A restore by release 0.4.0 kept the names of the earlier host, but not its id.
   const unidentified = record.names
     .filter((name) => !hosts.some(({ names }) => names.includes(name)))
     .map((name): HostHistory => ({ id: name, names: [name] }));
@@ -161,8 +165,8 @@ export const enrollVolumeHost = (rows: Rows, id: string, name: string, now: numb
 
 /**
  * Records the pre-shared key with which a node has reached the enrolled host, for the custody report. The
- * time of a theft is not known, so a key counts as new only if another one was seen after the seal rotation
- * that followed the theft.
+ * time of a theft is not known, so a key counts as new only if its predecessor was seen after the seal
+ * rotation that followed the theft.
  */
 export const recordHostKey = (rows: Rows, id: string): Promise<void> =>
   retryConflicts(async () => {

@@ -61,7 +61,9 @@ export const ec2Service = defineService({
   ],
   resources: [volumeResource, snapshotResource],
   operations: Object.values(operations),
+  // The access to data that each action gives, for the custody report.
   effects,
+  // What an account at its storage limit may still call.
   atLimit: { AttachVolume: 'allowed' },
   inConsole: 'all',
   content: {
@@ -73,6 +75,7 @@ export const ec2Service = defineService({
           .catch((error: unknown) => log.warn('an image was not removed', { id: image.id, error }));
     },
   },
+  // The service has no section in init files (which declare resources to create).
   init: 'none',
   problems: ec2Problems,
   jobs: volumeJobs,

@@ -21,9 +21,10 @@ import { type ImageRecord, requestTable } from './tables.ts';
 const SLICE_MS = 10_000;
 
 /**
- * Returns the job handlers. No job waits for a trusted clock, because none removes anything that a volume or
- * snapshot still needs. Jobs that wait for the volume host run one at a time. Otherwise a tenant's copies
- * could occupy the whole job runner and delay the deletion of keys.
+ * Returns the job handlers. No job is marked `destructive`, which would delay it while the clock is in doubt,
+ * because none removes anything that a volume or snapshot still needs. Jobs that wait for the volume host run
+ * one at a time (`isSerial`). Otherwise a tenant's copies could occupy the whole job runner and delay the
+ * deletion of keys.
  */
 export const volumeJobs = (ec2: Ec2) =>
   handlersOf<VolumeJobs>({
@@ -49,7 +50,7 @@ export const volumeJobs = (ec2: Ec2) =>
 
 /**
  * Puts a volume or snapshot into the `error` state if its image is missing. A restore schedules this job when
- * it cannot check that itself, because it kept the existing volume host or the row is damaged.
+ * it cannot check the image itself, because it kept the existing volume host or the row is damaged.
  */
 async function checkImage({ rows, clock, volumeHost }: Ec2, name: Named): Promise<void> {
   const isMissing = await volumeHost.call('describe', { id: name.id }).then(
@@ -66,8 +67,10 @@ async function checkImage({ rows, clock, volumeHost }: Ec2, name: Named): Promis
   });
 }
 
+/** The index of the next block to copy, or the final state if the copy has ended. */
 type Outcome = { readonly next: number } | Pick<ImageRecord, 'state' | 'stateMessage'>;
 
+/** Copies blocks for a limited time, and then either schedules the next run or finishes the copy. */
 async function continueCopy(ec2: Ec2, name: Named): Promise<void> {
   const { rows, clock } = ec2;
   const { table } = resourceOf(name.id);
@@ -104,6 +107,7 @@ async function copySlice(
 ): Promise<Outcome> {
   const { volumeHost } = ec2;
   const { id } = image;
+  // A frozen (read-only) image means that an earlier run has finished the copy.
   if ((await volumeHost.call('describe', { id })).frozen) return { state: 'ready' };
   using sourceKey = await openKey(ec2, copy.sourceKey, arnOf(image));
   using targetKey = await openKey(ec2, image.dataKey, arnOf(image));

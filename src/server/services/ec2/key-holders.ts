@@ -1,6 +1,6 @@
 /**
  * Tracks and derives the pre-shared keys with which clients connect to an attached volume. Each user or role
- * gets its own key, so that one can be revoked while the others stay connected. A key's number is its
+ * gets its own key, so that one key can be revoked while the others stay connected. A key's number is its
  * position in `keyHolders`, and is never reused.
  */
 
@@ -19,8 +19,8 @@ export const keyNumberOf = (attachment: Attachment, arn: string): number | undef
   validKeys(attachment).find((number) => attachment.keyHolders[number] === arn);
 
 /**
- * Returns the ARNs of all principals whose key may work, including those whose revocation the host has not
- * confirmed.
+ * Returns the ARNs of all principals whose key may work, including those whose revocation the volume host has
+ * not confirmed.
  */
 export const holdersOf = (attachment: Attachment | undefined): readonly string[] => {
   if (attachment === undefined) return [];
@@ -32,8 +32,8 @@ export const holdersOf = (attachment: Attachment | undefined): readonly string[]
 };
 
 /**
- * Revokes all keys, including the next unissued one, which the host may have from a call that failed to
- * commit.
+ * Revokes all keys, including the next unissued key, which the volume host may have received from a call that
+ * failed to commit.
  */
 export function withAllKeysRevoked(attachment: Attachment): Attachment {
   const { revoked = [], revoking = [] } = attachment;
@@ -51,8 +51,8 @@ export function withAllKeysRevoked(attachment: Attachment): Attachment {
 export const identityOf = ({ id }: Attachment, number: number): string => `${id}-${number}`;
 
 /**
- * Derives a pre-shared key from the data key, or from the secret that replaces it. The caller erases the
- * result.
+ * Derives a pre-shared key from the volume's data key, or from the secret that an unencrypted volume has
+ * instead. The caller must erase the result.
  */
 export function presharedKeyOf(secret: Uint8Array, attachment: Attachment, number: number): Buffer {
   const salt = Buffer.from(attachment.salt, 'base64');

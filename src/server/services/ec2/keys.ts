@@ -1,6 +1,7 @@
 /**
  * The calls that EC2 makes to KMS to create, re-encrypt and decrypt the data keys of volumes and snapshots,
- * and to manage grants (KMS developer guide, "How Amazon EBS uses AWS KMS").
+ * and to manage grants (KMS developer guide, "How Amazon EBS uses AWS KMS"). An "image" is the disk image of
+ * a volume or snapshot.
  */
 import type { Call, Caller } from '../../../base/aws/call.ts';
 import type * as kms from '../../../base/aws/shapes/kms.ts';
@@ -23,10 +24,12 @@ export const MANAGED_KEY = 'alias/aws/ebs';
 type Sender = Pick<Call, 'caller' | 'region'>;
 type Invoker = Pick<Platform, 'invoke' | 'use'>;
 
+/** Returns the encryption context of a data key. */
 export const contextOf = ({ contextId }: Pick<ImageKey, 'contextId'>) => ({ 'aws:ebs:id': contextId });
 const scopeOf = (keyArn: string): AccountRegion => assertDefined(parseKmsArn(keyArn), 'key ARN');
 const granteeIn = (region: Region): string => `ec2.${region}.amazonaws.com`;
 
+/** EC2's error code for each KMS error code. */
 const codes: ReadonlyMap<string, string> = new Map([
   ['NotFoundException', 'InvalidKMSKey.NotFound'],
   ['InvalidArnException', 'InvalidKMSKey.Id'],
@@ -61,8 +64,8 @@ const ignore =
   };
 
 /**
- * Returns EC2 as a caller. With a `sourceArn`, it has only the permissions that grants and key policies give
- * it.
+ * Returns the EC2 service itself as a caller, acting for the resource `sourceArn`. Such a caller has only the
+ * permissions that grants and key policies give it.
  */
 function asService(keyArn: string, sourceArn: string): Sender {
   const { account, region } = scopeOf(keyArn);

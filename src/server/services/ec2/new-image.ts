@@ -67,6 +67,7 @@ export async function newImage(
     size,
     tags,
     created: call.time,
+    // The sources of the content, for the custody report.
     earlier: source ? descentFrom(source.value) : [],
     ...content,
   };
@@ -81,8 +82,8 @@ export async function newImage(
 }
 
 /**
- * Clones the image of a row. If the row was deleted meanwhile, it rejects with a conflict, so that the call
- * runs again.
+ * Clones the image of the volume or snapshot `source`, at the expense of the account `payer`. If the source
+ * was deleted meanwhile, the function rejects with a conflict, so that the call runs again.
  */
 export async function cloneImage(
   ec2: Ec2,
@@ -101,8 +102,9 @@ export async function cloneImage(
 }
 
 /**
- * Creates the image's content. If it uses the source's KMS key, it shares the source's data key and blocks.
- * Otherwise it starts empty, and a job re-encrypts the source's blocks into it.
+ * Creates the image's content. If the image uses the source's KMS key, it joins the source's pool, a group of
+ * images that share blocks and a data key. Otherwise it starts empty, and a job re-encrypts the source's
+ * blocks into it.
  */
 async function createContent(
   ec2: Ec2,

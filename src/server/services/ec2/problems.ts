@@ -1,4 +1,7 @@
-/** Defines the monitoring alerts for the volume host, and how each one is detected. */
+/**
+ * Defines the monitoring alerts for the volume host, and how each one is detected. `minutes` is how long a
+ * problem must last before its alert fires.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { VolumeReply } from '../../../keys/volume-host/messages.ts';
@@ -6,7 +9,7 @@ import type { Problems } from '../../platform/service/problems.ts';
 import { listed } from '../../platform/service/problems.ts';
 import type { Ec2 } from './ec2.ts';
 
-/** Undefined if no volume has needed the host yet. */
+/** The volume host's status. It is undefined if no volume has needed the host yet. */
 type HostStatus = Partial<VolumeReply<'status'>> | undefined;
 
 const HOST_WAIT_MS = 1000;

@@ -12,7 +12,7 @@ import type { ImageRecord, Provenance } from './tables.ts';
 export const UNKNOWN_POOL = 'unknown';
 const MAX_EARLIER = 64;
 
-/** Returns the history (`ImageRecord.earlier`) of a new image that is made from this one. */
+/** Returns the history (`ImageRecord.earlier`) of a new image that is made from the given image. */
 export function descentFrom({ earlier, pool, account, dataKey }: ImageRecord): readonly Provenance[] {
   const own: Provenance = {
     pool,
@@ -30,8 +30,8 @@ export function descentFrom({ earlier, pool, account, dataKey }: ImageRecord): r
 type Content = Pick<ImageRecord, 'pool' | 'dataKey'>;
 
 /**
- * Records in the call's audit event that the caller reads this content, and which `copy` it makes. Call it
- * before the commit.
+ * Records in the call's audit event that the caller reads this content. If the call copies the content to
+ * another pool, `copy` is that destination. Call it before the commit.
  */
 export function recordRead({ record }: ServiceCall, { pool, dataKey }: Content, copy?: Content): void {
   record.additionalEventData = {

@@ -1,9 +1,10 @@
 /**
- * Revokes the connection keys of attached volumes when the seal is rotated after a theft.
+ * Revokes the connection keys (TLS pre-shared keys) of attached volumes when the seal is rotated after a
+ * theft of the server.
  *
- * The attacker has the data key and the salt, and could derive every future connection key too, so the salt
- * is replaced as well. A routine rotation leaves the keys alone, because replacing them disconnects every
- * mounted volume.
+ * The attacker has the data key and the salt from which these keys are derived, and could derive every future
+ * connection key too, so the salt is replaced as well. A routine rotation leaves the keys alone, because
+ * replacing them disconnects every mounted volume.
  */
 
 import { randomBytes } from '../../../base/crypto/random.ts';
@@ -20,6 +21,7 @@ export const connectionKeyRenewer: Renewer<VolumeRecord, Ec2> = {
   async renew(stored, { isStolen, sealGeneration }, { events, wakeJobs }) {
     const { value: volume } = stored;
     if (!isStolen || volume.attachment?.state !== 'attached') return;
+    // `sealGeneration` numbers the rotations. Skip a volume that this rotation has already handled.
     if (volume.attachment.sealGeneration === sealGeneration) return;
     const salt = randomBytes(SALT_SIZE).toString('base64');
     const attachment = { ...withAllKeysRevoked(volume.attachment), salt, sealGeneration };
@@ -38,6 +40,7 @@ export const connectionKeyRenewer: Renewer<VolumeRecord, Ec2> = {
     });
     wakeJobs();
   },
+  /** Returns why the revocation is not finished yet, or undefined if it is finished. */
   async findDelay({ rows }) {
     for await (const { value } of scanAll(rows, volumeTable, ''))
       if (value.attachment?.sealGeneration !== undefined && value.attachment.revoking?.length)

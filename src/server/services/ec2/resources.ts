@@ -18,6 +18,7 @@ export const isWellFormed = (prefix: string, id: string): boolean =>
   /^([a-z]+)-[0-9a-f]{8}(?:[0-9a-f]{9})?$/.exec(id)?.[1] === prefix;
 export const rowId = (scope: AccountRegion, name: string): string => accountRegionPrefix(scope) + name;
 
+/** Defines the parts that the volume and snapshot resource types share. */
 const imageResource = <Row extends ImageRecord>(
   noun: string,
   prefix: string,

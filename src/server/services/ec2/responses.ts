@@ -1,4 +1,4 @@
-/** Converts rows to the shapes of EC2's responses. */
+/** Converts the database records of volumes and snapshots to the shapes of EC2's responses. */
 import type { Snapshot, Volume, VolumeAttachment, VolumeModification } from '../../../base/aws/shapes/ec2.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { zoneIdOf } from './rules/zones.ts';
@@ -57,6 +57,7 @@ export const snapshotOf = (snapshot: SnapshotRecord): Snapshot => ({
   Progress: `${percentDone(snapshot)}%`,
   StartTime: snapshot.created,
   StorageTier: 'standard',
+  // A pool is a group of disk images with the same data key, so its id identifies that key.
   DataEncryptionKeyId: snapshot.dataKey && snapshot.pool,
 });
 

@@ -29,7 +29,7 @@ export interface Grant {
   readonly grantId: string;
 }
 
-/** Where content is or was stored, and under which key. */
+/** In which pool (a group of images that share blocks) content is or was stored, and under which key. */
 export interface Provenance {
   readonly pool: string;
   readonly account: AccountRegion['account'];
@@ -39,7 +39,10 @@ export interface Provenance {
 /** The members that volumes and snapshots share. */
 export interface ImageRecord extends AccountRegion {
   readonly id: string;
-  /** The id of the first image with this data key. Images of a pool share blocks, even across accounts. */
+  /**
+   * The id of the image's pool, which is the id of the first image with this data key. The images of a pool
+   * share blocks, even across accounts.
+   */
   readonly pool: string;
   /** In GiB. */
   readonly size: number;
@@ -68,23 +71,23 @@ export interface Attachment {
   readonly time: number;
   readonly state: 'attached' | 'detaching';
   /**
-   * Random bytes in base64. The pre-shared keys are derived from them and from the data key, or for an
-   * unencrypted volume from a secret of the key engine.
+   * Random bytes in base64. The pre-shared keys with which clients connect are derived from them and from the
+   * data key, or for an unencrypted volume from a secret of the key engine.
    */
   readonly salt: string;
   readonly grants: readonly Grant[];
-  /** The id of its row in `slotTable`. */
+  /** The id of the attachment's row in `slotTable`, which limits the number of attachments. */
   readonly slot: string;
   /**
    * The ARN of the user or role that each pre-shared key was given to. The list only grows: see
    * key-holders.ts.
    */
   readonly keyHolders: readonly string[];
-  /** The numbers of the keys that were revoked. They are never exported again. */
+  /** The positions in `keyHolders` of the keys that were revoked. The volume host never gets them again. */
   readonly revoked?: readonly number[];
   /** The revoked keys that the volume host may still accept. */
   readonly revoking?: readonly number[];
-  /** The generation of the seal for which the salt was replaced after a theft. */
+  /** The number of the seal rotation that replaced the salt after a theft of the server. */
   readonly sealGeneration?: number;
 }
 
@@ -101,7 +104,8 @@ export interface VolumeRecord extends ImageRecord {
   readonly snapshotId?: string;
   readonly attachment?: Attachment;
   /**
-   * The last ModifyVolume, with the values from before it. It has `ended` once the image has the row's size.
+   * The last ModifyVolume, with the values from before it. `ended` is set once the image has grown to the new
+   * size.
    */
   readonly modification?: Pick<VolumeRecord, 'size' | 'performance'> & {
     readonly started: number;
@@ -123,15 +127,18 @@ const common = {
   sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
+  // Access or the custody report depends on these rows, so the audit log tracks their state.
   isDeciding: true,
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  // Each row counts towards its account's storage limit.
   charges: toAccountOfId,
 } as const;
 
 /**
- * The volume host owns the files, so rows name none. The empty list makes a reset call the service's `free`.
+ * The options of the two tables whose rows have disk images. The volume host owns the files, so the rows list
+ * no files. `files` is still defined, so that the reset of a `--dev` server calls the service's `free`.
  */
 const image = {
   ...common,
@@ -148,7 +155,8 @@ const image = {
 export const volumeTable = defineRenewedTable<VolumeRecord>({
   ...image,
   name: 'volume',
-  // `by-server` applies to the connection keys. The owner replaces the data key, as for a snapshot.
+  // After a theft, the server replaces only the pre-shared keys. The owner must replace the data key, as for
+  // a snapshot.
   secret: { kind: 'data-key', renewal: 'by-server' },
 });
 /** Ids are `<account>/<region>/<snapshot id>`. */
@@ -209,7 +217,7 @@ export const requestTable = defineTable<{ readonly volumeId: string; readonly in
   name: 'volume-request',
 });
 
-/** The time until which backups received a pool's blocks, or null while they do. Ids are those of pools. */
+/** The time until which a pool's blocks were backed up, or null if they still are. Row ids are pool ids. */
 export const backedUpPoolTable = defineTable<{ readonly until: number | null }>({
   ...common,
   name: 'backed-up-pool',
@@ -221,7 +229,7 @@ export const backedUpPoolTable = defineTable<{ readonly until: number | null }>(
 
 export interface EncryptionDefaults {
   readonly isEnabled: boolean;
-  /** Without it, the default key is `alias/aws/ebs`. */
+  /** The default KMS key. If absent, it is `alias/aws/ebs`. */
   readonly keyArn?: string;
 }
 

@@ -2,8 +2,8 @@ import type { Effects } from '../../platform/service/effects.ts';
 
 /**
  * Declares for the custody report how each IAM operation can give access to data. Every write counts as
- * control of the account, because it could lead to more permissions and the report does not simulate
- * sequences of edits.
+ * control of the account (`account`), because it could lead to more permissions and the report does not
+ * simulate sequences of edits. `becomes` means that the caller gains the permissions of the named user.
  */
 export const effects = {
   CreateAccessKey: 'becomes',

@@ -19,9 +19,11 @@ interface KeyUse {
 
 export interface Iam {
   readonly rows: Rows;
+  /** Looks up and changes users, groups, roles and policies. */
   readonly directory: Directory;
   readonly engine: Engine;
   readonly clock: Clock;
+  /** The single sign-on settings, which can change while the server runs. */
   readonly live: { readonly current: SignInSettings };
   /** Returns the last use, if any. `id` is an access key id or the unique id of a role. */
   lastUse(id: string, created: number): Promise<KeyUse | undefined>;

@@ -13,7 +13,10 @@ import {
 import { checkingPolicy, malformedPolicy } from '../../platform/auth/directory/errors.ts';
 import { requireSize, requireValidSids } from './rules.ts';
 
-/** Throws MalformedPolicyDocument or LimitExceeded. Only managed policies must have version 2012-10-17. */
+/**
+ * Validates a policy of at most `limit` characters. Throws MalformedPolicyDocument or LimitExceeded. Only
+ * managed policies must have version 2012-10-17.
+ */
 export function requireIdentityPolicy(document: string, kind: 'managed' | 'inline', limit: number): void {
   requireSize(document, limit);
   const policy = readStructure(document);
@@ -29,7 +32,7 @@ export function requireIdentityPolicy(document: string, kind: 'managed' | 'inlin
   checkingPolicy(() => parsePolicy(document, 'identity'));
 }
 
-/** Returns undefined if the structure is valid but a value is not. */
+/** Parses the policy. Returns undefined if its structure is valid but a value is not. */
 function readStructure(document: string): PolicyDocument | undefined {
   try {
     return parsePolicy(document, 'new-identity');
@@ -65,6 +68,7 @@ function refusalOfAction(action: string): string | undefined {
 
 const PARTITION = /^(?:aws[a-z-]*\*?|\*)$/;
 
+/** Whether the ARN lacks a service or has only five parts. AWS refuses it with "failed legacy parsing". */
 function isLegacyArn(resource: string): boolean {
   const parts = resource.split(':');
   const [, partition = '', service] = parts;

@@ -35,6 +35,7 @@ export const iamService = defineService({
   tables: [],
   resources: [],
   operations,
+  // The access to data that each action gives, for the custody report.
   effects,
   // An account at its storage limit must still be able to manage access. `overdraft` charges the call to a
   // small daily allowance.
@@ -59,6 +60,7 @@ export const iamService = defineService({
     ...['DeleteUser', 'DeleteUserPolicy', 'RemoveUserFromGroup'],
     ...['CreateRole', 'AttachRolePolicy', 'DetachRolePolicy', 'AttachGroupPolicy', 'DetachGroupPolicy'],
   ],
+  // The service has no files outside the database.
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
   problems: 'none',

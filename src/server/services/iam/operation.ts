@@ -34,9 +34,9 @@ const membersOf = <N extends NameIn<typeof model>>(name: N) =>
 const define = operationsOf<typeof model, Iam>();
 
 /**
- * Defines an operation. Each attempt of a call gets its own directory of entities, so that it acts on the
- * same entity that was authorised. Every input member is written to the audit log, so the server refuses to
- * start if an operation has a sensitive one.
+ * Defines an operation. Each attempt of a call gets its own cached view (`directory`) of users, groups, roles
+ * and policies, so that it acts on the same entity that was authorized. Every input member is written to the
+ * audit log, so the server refuses to start if an operation has a sensitive member.
  */
 export const operation = <N extends NameIn<typeof model>, Found>(
   name: N,
@@ -50,6 +50,7 @@ export const operation = <N extends NameIn<typeof model>, Found>(
       refuseOwnSession(call.caller);
       const iam: Iam = { ...shared, directory: new CallDirectory(shared.rows) };
       const targets = await targetsOf(name, on, input, call, iam);
+      // The audit event names only the resource of the first target.
       return { resolved: () => iam, targets, journalled: targets.slice(0, 1) };
     },
     async run(input, call, iam) {

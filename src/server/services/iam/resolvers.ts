@@ -35,7 +35,7 @@ export interface EntityResolver<Input, Found> {
 
 type Naming<Member extends string> = Readonly<Record<Member, string>>;
 
-/** For an operation that is authorised against an ARN, and looks up nothing. */
+/** Returns the resolver for an operation that is authorised against an ARN, and looks up nothing. */
 export const byArn = <Input>(
   resource: EntityResolver<Input, null>['resource'],
 ): EntityResolver<Input, null> => ({
@@ -43,17 +43,20 @@ export const byArn = <Input>(
   find: () => null,
 });
 
-/** For an account-wide operation, which is authorised against the resource `*`. */
+/** The resolver for an account-wide operation, which is authorised against the resource `*`. */
 export const wholeAccount = byArn<unknown>(() => '*');
 
-/** For an operation that creates an entity. It is authorised against the ARN that the entity will have. */
+/**
+ * Returns the resolver for an operation that creates an entity. The call is authorised against the ARN that
+ * the entity will have.
+ */
 export const newEntity = <Member extends string>(
   kind: EntityKind,
   member: Member,
 ): NoInfer<EntityResolver<Naming<Member> & { readonly Path?: string | undefined }, null>> =>
   byArn((input, { account }) => entityArn(kind, { account, path: input.Path ?? '/', name: input[member] }));
 
-/** For an operation on the entity whose name `nameIn` takes from the input. */
+/** Returns the resolver for an operation on the entity whose name `nameIn` takes from the input. */
 export const entityNamedBy = <Kind extends EntityKind, Input>(
   kind: Kind,
   nameIn: (input: Input) => string,
@@ -62,7 +65,7 @@ export const entityNamedBy = <Kind extends EntityKind, Input>(
   find: (input, { account }, { directory }) => directory.require(account, kind, nameIn(input)),
 });
 
-/** For an operation on the entity named by `input[member]`. */
+/** Returns the resolver for an operation on the entity named by `input[member]`. */
 export const namedEntity = <Kind extends EntityKind, Member extends string>(
   kind: Kind,
   member: Member,

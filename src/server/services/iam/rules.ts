@@ -19,13 +19,13 @@ export const limits = {
   attachedPolicies: 20,
   policyVersions: 5,
   clientIds: 100,
-  /** Characters without white space. */
+  /** This and the following limits are in characters, not counting white space. */
   managedPolicy: 6144,
   trustPolicy: 4096,
   inlinePolicies: { user: 2048, group: 5120, role: 10_240 },
 } as const;
 
-/** White space does not count (IAM user guide, "IAM and AWS STS quotas"). */
+/** Returns the size of a policy. White space does not count (IAM user guide, "IAM and AWS STS quotas"). */
 const sizeOf = (document: string): number => document.replace(/\s+/g, '').length;
 
 /** Parses and validates a trust policy. Throws MalformedPolicyDocument or LimitExceeded. */
@@ -56,8 +56,8 @@ export function requireValidSids({ statements }: PolicyDocument): void {
 }
 
 /**
- * A limit that includes white space. AWS's quota ignores white space, and alone would allow 20 MB in one
- * row.
+ * The most characters in an entity's inline policies, including white space. AWS's quota ignores white space,
+ * and alone would allow 20 MB in one database row.
  */
 const MAX_INLINE_TEXT = 256 * 1024;
 

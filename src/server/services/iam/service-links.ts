@@ -15,7 +15,8 @@ const RESERVED_PATH = '/aws-reserved/';
 const MAX_ROLE_NAME = 64;
 
 /**
- * Of the 71 services in the recorded AWS responses (see linked-role-names.ts), only these accept a suffix.
+ * The services whose role names accept a custom suffix. Of the 71 services in LocalStack's recorded AWS
+ * responses, only these do.
  */
 const SUFFIXED_SERVICES = ['autoscaling', 'connect', 'lexv2'];
 
@@ -48,7 +49,10 @@ export function linkedRoleName({ AWSServiceName, CustomSuffix }: CreateServiceLi
   return { path: `${LINKED_PATH}${AWSServiceName}/`, name };
 }
 
-/** CreateRole is listed so that it fails with EntityAlreadyExists. */
+/**
+ * The operations that may name a service-linked role. CreateRole is listed so that it fails with
+ * EntityAlreadyExists.
+ */
 const PERMITTED = /^(?:(?:Create|Tag|Untag|Update|DeleteServiceLinked)Role|UpdateRoleDescription)$/;
 
 /**

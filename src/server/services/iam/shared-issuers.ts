@@ -14,7 +14,10 @@ import type { Iam } from './iam.ts';
 
 const GITHUB = 'token.actions.githubusercontent.com';
 const KEYS = [`${GITHUB}:sub`, `${GITHUB}:job_workflow_ref`];
-/** Every token of GitHub Actions has both claims, so a set operator does not weaken the comparison. */
+/**
+ * The condition operators that count as a limit. Every token of GitHub Actions has both claims in `KEYS`, so
+ * a set operator such as ForAllValues does not weaken the comparison.
+ */
 const COMPARISON = /^(?:For(?:AnyValue|AllValues):)?String(?:Equals|Like|EqualsIgnoreCase)$/;
 
 /** Throws MalformedPolicyDocument if a statement of a new trust policy allows every repository on GitHub. */

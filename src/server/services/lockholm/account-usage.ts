@@ -3,8 +3,9 @@ import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
 /**
- * Returns the account's storage and HSM usage, with its limits. The default share of the disk is not given in
- * bytes, because that would reveal how much other accounts store.
+ * Returns the account's storage and HSM usage, with its limits. By default, an account's storage limit is a
+ * share of the server's disk. That share is not given in bytes, because that would reveal how much other
+ * accounts store.
  */
 export const getAccountUsage = operation('GetAccountUsage', {
   on: noResource,

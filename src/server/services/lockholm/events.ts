@@ -56,6 +56,7 @@ export const countEvents = operation('CountEvents', {
   },
 });
 
+/** Returns the fields by which CountEvents groups an event. `Person` is the SSO user behind the caller. */
 function groupOf(event: EventSummary, { Period, ByCaller }: model.CountEventsRequest) {
   const { Time, Name, ErrorCode, Principal, SourceIPAddress, AccessKeyId, OperatorCredential } = event;
   const { Person, PersonSubject, PersonVia } = event;
@@ -98,6 +99,10 @@ function select(parsed: ParsedEvent, filter: ResolvedFilter): EventSummary | und
   return isMatch ? event : undefined;
 }
 
+/**
+ * Whether the filter `name` matches an ARN. It can be an ARN, a bucket's ARN for all its objects, or the
+ * beginning of a KMS key id.
+ */
 function isNamedBy(arn: string, name: string): boolean {
   if (!name.startsWith('arn:')) return arn.startsWith('arn:aws:kms:') && arn.includes(`:key/${name}`);
   const isBucket = name.startsWith('arn:aws:s3:::') && !name.includes('/');

@@ -17,5 +17,6 @@ export const withIamPermission =
   async (input, call, deps, action) => {
     const { resolved, targets } = await noResource(input, call, deps, action);
     const inIam = iamTarget(iamAction, resourceIn(call.account), call, deps.rows);
+    // `journalled` keeps the IAM resource out of the audit event.
     return { resolved, targets: [...targets, inIam], journalled: targets };
   };

@@ -161,6 +161,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     question('ExplainCustody', ['Subject', 'Actor', 'Question', 'Stopped']),
     question('ReportCustody', ['Subject', 'After', 'Stopped']),
   ],
+  // The access to data that each action gives, for the custody report.
   effects: {
     CountEvents: 'none',
     ListEvents: 'none',
@@ -168,7 +169,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     ListLogEntries: 'none',
     GetLogProof: 'none',
     GetRootRecipient: 'none',
-    // The caller can decrypt the next root access key that the custodians create.
+    // The caller can decrypt the next root access key that the custodians (who approve sensitive operator
+    // actions) create.
     PutRootRecipient: 'account',
     // Only a root access key can call these two, and it has every permission already.
     CreateRecoveryKey: 'none',
@@ -187,8 +189,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     // alone.
     GetVolumeConnection: 'none',
     RevokeVolumeConnection: 'none',
-    // A machine gets the keys of a cluster only if an administrator of its HSMs activates or approves one
-    // there.
+    // A machine gets the keys of a cluster only if an administrator of its HSMs activates or approves an HSM
+    // on that machine.
     AddHsmMachine: 'none',
     DeclareHsmMachine: 'none',
     ListHsmMachines: 'none',
@@ -197,8 +199,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     GiveUpHsm: 'none',
     RestoreHsm: 'none',
     DescribeKeyBackup: 'none',
-    // Reading an image needs the recovery key and the unlock code. The report already covers that case for
-    // the backup itself.
+    // Reading an image (a backup of an HSM cluster) needs its owner's recovery key and the code that unlocks
+    // the HSMs. The report already covers that case for the backup itself.
     GetHsmImage: 'none',
     // A migration adds keys, ciphertexts and versions, and gives no access to existing data.
     ChooseKeyId: 'none',
@@ -222,6 +224,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     ExplainCustody: 'none',
     ReportCustody: 'none',
   },
+  // What an account at its storage limit may still call. `overdraft` charges the call to a small daily
+  // allowance.
   atLimit: {
     GetVolumeConnection: 'allowed',
     PutRootRecipient: 'overdraft',
@@ -249,7 +253,9 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     ...['AskCustody', 'CompareEncryption', 'DescribeCustody', 'ExplainCustody', 'ListCustodyFindings'],
     ...['ListKeyDependents', 'PreviewRekey', 'ReportCustody'],
   ],
+  // The service has no files outside the database.
   content: 'none',
+  // The service has no section in init files (which declare resources to create), and no monitoring alerts.
   init: 'none',
   problems: 'none',
   jobs: () => ({}),

@@ -14,16 +14,22 @@ import type { Questions } from './questions.ts';
 
 export interface Parts extends MachineParts {
   readonly authorizer: Platform['authorizer'];
+  /** The accounting of each account's storage. */
   readonly ledger: Platform['ledger'];
   readonly clock: Platform['clock'];
+  /** The server's current settings. */
   readonly live: Platform['live'];
   readonly lastUse: Platform['audit']['accessKeyUse'];
+  /** Detects clock jumps, and provides a trusted time. */
   readonly guard: Platform['guard'];
+  /** The queue of tenants' custody queries. */
   readonly questions: Questions;
   readonly consoleSessions: ConsoleSessions;
   readonly ec2: Ec2;
   readonly search: LogSearch;
+  /** The storage layer of the audit log. */
   readonly journal: Platform['audit']['journal'];
+  /** The audit log's Merkle tree. */
   readonly tree: Platform['tree'];
   readonly hasRefusedRows: Platform['hasRefusedRows'];
 }

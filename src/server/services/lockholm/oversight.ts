@@ -1,7 +1,7 @@
 /**
  * The operations with which a tenant oversees the custodians, the people who must approve sensitive operator
  * actions. They return the approval rules, the approved actions on the account, and the legal orders of which
- * the account has been notified.
+ * the account has been notified. An action's `statement` is the description of it that the custodians signed.
  */
 
 import { makePageToken, parsePageToken, takePage } from '../../../base/aws/paging.ts';
@@ -16,7 +16,7 @@ import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
 const PAGE = 50;
-/** The number of earlier rule sets to return. This many fit in the first line of an export. */
+/** The number of earlier rule sets to return. This many fit in the first line of an exported audit log. */
 const EARLIER_RULES = 32;
 const reading = { on: noResource, accepts: 'all', readOnly: true, audit: [] } as const;
 
@@ -62,7 +62,8 @@ export const listOrders = operation('ListOrders', {
 });
 
 /**
- * Returns one page of `all`. These records are never deleted, so a token can name the last item of its page.
+ * Returns one page of `all`. These records are never deleted, so a page token can name the last item of its
+ * page.
  */
 function pageOf<T>(
   listing: string,

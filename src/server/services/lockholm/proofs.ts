@@ -1,7 +1,7 @@
 /**
  * The operations with which a tenant verifies its audit log: GetCheckpoint, ListLogEntries and GetLogProof.
- * They return signed checkpoints, log entries and Merkle tree proofs. See
- * docs/internals/decisions/tenant-proofs.md.
+ * They return signed checkpoints (root hashes of the log's Merkle tree), log entries and Merkle tree proofs.
+ * See docs/internals/decisions/tenant-proofs.md.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ServiceError, validationError } from '../../../base/errors.ts';
@@ -12,7 +12,7 @@ import { operation } from './operation.ts';
 
 /** All tenants together cause at most one checkpoint in this time on each node. */
 const FRESH_MS = 1000;
-/** A timer can fire slightly early. */
+/** Added to the wait for a new checkpoint, because a timer can fire slightly early. */
 const MARGIN_MS = 20;
 const reading = { on: noResource, accepts: 'all', readOnly: true } as const;
 
@@ -22,6 +22,8 @@ export const getCheckpoint = operation('GetCheckpoint', {
   async run({ Fresh, Nonce }, { account, record }, _, { tree, journal, hasRefusedRows }) {
     const checkpoint = await (Fresh ? publishLater(tree) : tree.confirmed()).catch(refuseDamaged);
     await journal.catchUp();
+    // Whether the server refuses any of the account's database rows, because they differ from the state that
+    // the audit log has recorded.
     const isRefusing = (Fresh || Nonce !== undefined) && (await hasRefusedRows(account));
     // Record the flag in the audit event too. A proxy could alter the response, but the client verifies the
     // event that contains its nonce.
@@ -34,6 +36,7 @@ export const getCheckpoint = operation('GetCheckpoint', {
       Size: checkpoint.size,
       Time: checkpoint.time,
       First: Math.max(checkpoint.first, journal.first),
+      // Witnesses are independent parties that cosign checkpoints.
       Witnesses: checkpoint.witnesses.map((witness) => ({
         Key: witness.key,
         Cosigned: hasCosigned(witness),
@@ -70,6 +73,7 @@ export const getLogProof = operation('GetLogProof', {
         `Index and OldSize must be within Size, which can be at most ${checkpoint.size}.`,
       );
     const prove = async () => {
+      // Tiles are the stored blocks of the tree's hashes.
       const tiles = await tree.open(checkpoint);
       return {
         Inclusion: Index === undefined ? [] : encode(await tiles.proveInclusion(Index, Size)),

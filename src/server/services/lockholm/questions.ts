@@ -30,7 +30,7 @@ type Answerer = <N extends CustodyOperation>(
   input: CustodyInput<N>,
 ) => Promise<CustodyOutput<N>>;
 
-/** The most concurrent queries of one account, so that it cannot take all slots. */
+/** The most concurrent queries of one account, so that it cannot use up the server's limit, `AT_ONCE`. */
 const PER_ACCOUNT = 2;
 const AT_ONCE = 8;
 const refusal = () =>
@@ -45,8 +45,8 @@ export class Questions {
   readonly #queue = new FairQueue(AT_ONCE, { open: { max: PER_ACCOUNT, refusal } });
 
   /**
-   * Supplies the function that answers queries. It reads all services, so the server calls this after they
-   * have started.
+   * Supplies the function that answers queries. That function reads from all services, so the server calls
+   * this after they have started.
    */
   readonly connect = this.#custody.resolve;
 

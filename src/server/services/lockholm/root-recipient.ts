@@ -28,9 +28,13 @@ export const getRootRecipient = operation('GetRootRecipient', {
   },
 });
 
-/** Sets or removes the recipient at once, and cancels a replacement that a quorum has announced. */
+/**
+ * Sets or removes the recipient at once, and cancels any replacement that the custodians (who approve
+ * sensitive operator actions) have announced.
+ */
 export const putRootRecipient = operation('PutRootRecipient', {
-  // The holder of the recipient's key receives the next root access key.
+  // Require the permission to create a root access key, because the holder of the recipient's private key
+  // receives the next root access key.
   on: withIamPermission('CreateAccessKey', rootArn),
   accepts: 'all',
   readOnly: false,
@@ -41,6 +45,7 @@ export const putRootRecipient = operation('PutRootRecipient', {
     const value = recipient === undefined ? {} : { recipient };
     call.record.responseElements = value;
     const stored = await rows.get(recipientTable, call.account);
+    // Keep the record of the recipient that the custodians have confirmed. A tenant cannot change it.
     const { confirmed } = recipientAt(stored?.value, await guard.trustedTime(call.time));
     await call.commit(
       recipientTable.upsert(call.account, stored, { ...value, ...(confirmed && { confirmed }) }),

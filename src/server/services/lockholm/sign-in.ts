@@ -9,6 +9,7 @@ import { anyCaller, noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
 const ACTION = 'lockholm:CreateSignInLink';
+/** The options that these operations share. */
 const row = { accepts: 'all', readOnly: true, audit: [] } as const;
 
 /** One permission covers a link from its creation to its use. */

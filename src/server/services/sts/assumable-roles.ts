@@ -16,7 +16,8 @@ export async function findAssumableRoles(
   call: Call<never>,
   person: SignedInPerson,
 ): Promise<{ readonly arn: string; readonly name: string }[]> {
-  // Copy the audit record, so that the statements behind these trial decisions stay out of the call's event.
+  // Copy the audit record, so that the policy statements behind these trial decisions stay out of the call's
+  // event.
   const trial = { ...call, record: { ...call.record, allowedBy: [] } };
   const roles = [];
   for await (const role of directory.list(call.account, 'role')) {

@@ -35,11 +35,15 @@ export const stsService = defineService({
   tables: [personTable],
   resources: [],
   operations: Object.values(operations).map(recordingSessions),
+  // The access to data that each action gives, for the custody report.
   effects,
+  // The defaults decide what an account at its storage limit may still call.
   atLimit: {},
   // A console session must not obtain credentials that outlive it.
   inConsole: ['AssumeRoleWithWebIdentity', 'GetCallerIdentity'],
+  // The service has no files outside the database.
   content: 'none',
+  // The service has no section in init files (which declare resources to create), and no monitoring alerts.
   init: 'none',
   problems: 'none',
   jobs: () => ({}),
@@ -58,14 +62,15 @@ function start({ rows, engine, clock, sessionKeys, audit: { refusals }, live, au
   return { ...sts, authorizer, verifier, unsigned };
 }
 
+/** Wraps an operation's definition, so that its audit event identifies any session that it creates. */
 function recordingSessions<Row extends OperationRow<Sts>>(row: Row): Row {
   const record = ({ resolve, run }: Behaviour, sts: Sts): Behaviour => ({
     resolve,
     async run(input, call, resolved) {
       const answer = await run(input, call, resolved);
       call.record.responseElements = sessionElements(answer as Partial<AssumeRoleResponse>);
-      // Read the session keys after signing, so that the key which signed this session is no newer than the
-      // recorded time.
+      // Record when the newest of the server's keys for signing sessions was created. Read them after the
+      // session was signed, so that the key which signed it is no newer than the recorded time.
       if (call.record.responseElements !== null)
         call.record.additionalEventData = {
           ...call.record.additionalEventData,

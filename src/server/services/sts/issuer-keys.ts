@@ -67,7 +67,10 @@ export class IssuerKeys {
     return webIdentityIssuers.some(isIssuer) ? () => this.fetch(settings, issuer) : undefined;
   }
 
-  /** Returns the keys that the issuer itself publishes. The settings MUST allow it. */
+  /**
+   * Returns the keys that the issuer itself publishes. The caller MUST have checked that the settings allow
+   * this issuer.
+   */
   fetch(settings: IssuerAccess, issuer: string): Promise<JWTVerifyGetKey> {
     const route = issuerRoute(settings, issuer);
     const name = `${issuer} ${route.ca}`;
@@ -110,7 +113,7 @@ async function discover(issuer: string, send: Fetch): Promise<JWTVerifyGetKey> {
   });
 }
 
-/** Rejects with IDPCommunicationError, which clients retry. */
+/** Fetches a document from the issuer. Rejects with IDPCommunicationError, which clients retry. */
 async function fetchDocument(send: Fetch, url: string, init?: RequestInit): Promise<Response> {
   try {
     const response = await send(url, init);

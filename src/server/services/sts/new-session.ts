@@ -14,11 +14,11 @@ import { invalid, invalidParameter, packedPolicyTooLarge } from './errors.ts';
 import { personClaims } from './people.ts';
 import type { Sts } from './sts.ts';
 
-/** Managed session policies (STS API reference, "AssumeRole"). */
+/** The most managed session policies (STS API reference, "AssumeRole"). */
 const MAX_MANAGED = 10;
 /**
- * Characters of the inline policy and the ARNs of managed ones together (IAM user guide, "IAM and AWS STS
- * quotas").
+ * The most characters in the inline policy and the ARNs of the managed policies together (IAM user guide,
+ * "IAM and AWS STS quotas").
  */
 const MAX_POLICIES = 2048;
 
@@ -41,8 +41,9 @@ const tooLarge = (size: number, limit: number): ServiceError =>
   );
 
 /**
- * Validates session policies and tags, and returns them as claims. Throws MalformedPolicyDocument,
- * ValidationError, PackedPolicyTooLarge, InvalidParameterValue, NoSuchEntity or InvalidInput.
+ * Validates session policies and tags, and returns them as claims (fields of the session token). Throws
+ * MalformedPolicyDocument, ValidationError, PackedPolicyTooLarge, InvalidParameterValue, NoSuchEntity or
+ * InvalidInput.
  */
 export async function sessionLimits(
   { Policy = '', PolicyArns = [], Tags = [] }: SessionRequest,
@@ -72,7 +73,7 @@ interface CreatedSession {
 }
 
 /**
- * Issues credentials that are valid from the time of the call, with the token padded to `minimumSize`
+ * Issues credentials that are valid from the time of the call, with the session token padded to `minimumSize`
  * characters. They expire early if the caller's SSO session ends first. Throws PackedPolicyTooLarge if the
  * claims do not fit into a token.
  */
@@ -97,6 +98,7 @@ export async function createSession(
     },
     minimumSize,
   );
+  // The access key id is not known yet, so measure the token with a placeholder of the same length.
   const size = encodeSession({ accessKeyId: 'ASIA0000000000000000', ...complete }).length;
   if (size > MAX_TOKEN) throw tooLarge(size, MAX_TOKEN);
   const { claims: made, token, secret } = await newSession(engine, complete);

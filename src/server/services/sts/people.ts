@@ -1,6 +1,7 @@
 /**
  * Ties new STS sessions to the SSO user (a "person") from whom the caller's credentials derive, so that
- * offboarding the user ends those sessions. See platform/auth/people.ts.
+ * offboarding the user ends those sessions. Each person has a database row with a `generation` counter, which
+ * sessions copy and a removal increments (platform/auth/people.ts).
  */
 import { hash } from 'node:crypto';
 import type { Call, Caller, SessionClaims, SignedInPerson } from '../../../base/aws/call.ts';
@@ -56,8 +57,8 @@ export function openRoleRefusal(
 type PersonClaims = Pick<SessionClaims, 'generation' | 'signInEnds' | 'personVia'>;
 
 /**
- * Returns the claims by which a new session of this caller is tied to its person. The call MUST already be
- * authorised.
+ * Returns the claims (fields of the session token) by which a new session of this caller is tied to its
+ * person. The call MUST already be authorised.
  */
 export async function personClaims(
   rows: Rows,
@@ -98,6 +99,7 @@ const recordSignIn = (
     // row in turn, and delay the person's removal.
     const issued = ((webIdentity?.signInEnds ?? 0) - SIGN_IN_SECONDS) * 1000;
     const isRenamed = value.name !== person.name && issued > value.lastSignIn;
+    // A placeholder is the row that replaced a damaged one. It lacks the issuer and the name.
     const isPlaceholder = value.issuer !== person.issuer;
     // Authorization does not depend on these fields, so a failed write (a full disk) must not stop the
     // sign-in. The next sign-in retries it.

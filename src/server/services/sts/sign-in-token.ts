@@ -20,7 +20,8 @@ export const namesClient = ({ aud, azp }: JWTPayload, client: string | null): bo
 
 /**
  * Throws InvalidIdentityToken unless the token is an ID token that was issued to this client (OpenID Connect
- * Core 1.0, section 3.1.3.7). Keycloak's access tokens are signed alike, and have the `typ` Bearer.
+ * Core 1.0, section 3.1.3.7). It also refuses the `typ` Bearer, which marks Keycloak's access tokens, because
+ * those are signed like ID tokens.
  */
 export function requireIdToken({ aud, azp, typ }: JWTPayload, client: string): void {
   const audiences = [aud].flat();
@@ -30,7 +31,7 @@ export function requireIdToken({ aud, azp, typ }: JWTPayload, client: string): v
     throw invalidToken(`The token is not an ID token for the client ${client}. Sign in with lockholm login.`);
 }
 
-/** Amazon Cognito writes the claim as a string. */
+/** Whether the provider has verified the email address. Amazon Cognito writes the claim as a string. */
 const hasVerifiedEmail = ({ email_verified: isVerified }: JWTPayload): boolean =>
   isVerified === true || isVerified === 'true';
 

@@ -15,9 +15,13 @@ export type StsCall = Call<RowsChange>;
 export interface Sts {
   readonly rows: Rows;
   readonly engine: Engine;
+  /** Returns the server's keys for signing session tokens. New sessions use the first. */
   readonly sessionKeys: () => SessionKeys;
+  /** Looks up IAM users, roles and policies. */
   readonly directory: Directory;
+  /** The single sign-on settings, which can change while the server runs. */
   readonly live: { readonly current: SignInSettings };
+  /** Finds the audit events of recently refused requests. */
   readonly refusals: Audit['refusals'];
   /**
    * Whether root users may call AssumeRole. AWS forbids it. `--dev` allows it, because its callers are root

@@ -2,7 +2,7 @@
 import type { Authenticated } from '../../platform/auth/authenticator.ts';
 import type { WebIdentityVerifier } from './web-identity.ts';
 
-/** A member of the request's form. */
+/** A member of the request's form. `below` has its nested members, by name. */
 interface Form {
   readonly value?: string;
   readonly below: ReadonlyMap<string, Form>;

@@ -42,7 +42,10 @@ export interface WebIdentityParts {
 /** The accepted signature algorithms (IAM user guide, "Create an OpenID Connect identity provider"). */
 const ALGORITHMS = ['RS256', 'RS384', 'RS512', 'ES256', 'ES384', 'ES512'];
 const MAX_SUBJECT = 255;
-/** The model's limit, in characters. The token is parsed before the input is validated. */
+/**
+ * The API's limit on a token, in characters. It is checked here, because the token is parsed before the input
+ * is validated.
+ */
 const MAX_TOKEN = 20_000;
 /** Seconds by which an issuer's clock may be ahead. AWS documents no value, so this follows Kerberos. */
 const CLOCK_TOLERANCE = 300;
@@ -233,6 +236,7 @@ function comparable(payload: JWTPayload): WebIdentity['claims'] {
     if (typeof value === 'object' && !Array.isArray(value))
       for (const [member, inner] of Object.entries(value ?? {})) add(`${name}/${member}`, inner);
   }
+  // `oaud` is AWS's condition key for the token's original audience.
   return claims.set('oaud', claims.get('aud') ?? []);
 }
 

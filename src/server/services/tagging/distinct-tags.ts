@@ -61,6 +61,7 @@ async function readTags(
 ): Promise<DistinctTags> {
   let found = new Set<string>();
   let isWhole = true;
+  // Keeps only the first `MAX_KEPT` strings in sort order.
   const dropLast = (): void => {
     isWhole &&= found.size <= MAX_KEPT;
     found = new Set([...found].sort().slice(0, MAX_KEPT));

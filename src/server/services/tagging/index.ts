@@ -21,7 +21,7 @@ export const taggingService = defineService({
   model,
   start: (platform: Platform): Tagging => ({
     sources: resourceSources(platform),
-    // One account may use at most half of the slots.
+    // One account may run at most half of the concurrent searches.
     searches: new FairQueue(SEARCHES_AT_ONCE, { slots: SEARCHES_AT_ONCE / 2 }),
     distinctTags: distinctTagsCache(),
   }),
@@ -36,10 +36,14 @@ export const taggingService = defineService({
   tables: [],
   resources: [],
   operations: Object.values(operations),
+  // The access to data that each action gives, for the custody report.
   effects,
+  // The defaults decide what an account at its storage limit may still call.
   atLimit: {},
   inConsole: 'all',
+  // The service has no files outside the database.
   content: 'none',
+  // The service has no section in init files (which declare resources to create), and no monitoring alerts.
   init: 'none',
   problems: 'none',
   jobs: () => ({}),

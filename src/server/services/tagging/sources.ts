@@ -35,6 +35,7 @@ function sourceOf(
       const change = async (call: ServiceCall, request: OperationRequest): Promise<void> => {
         // Refuse an ARN of another account or Region. The service receives only the name, which could match
         // one of the caller's own resources.
+        // Without a row, `require` throws the service's own "not found" error.
         if (!isHere) type.require(undefined, arn);
         await invoke(service, request, call);
       };

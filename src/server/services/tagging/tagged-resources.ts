@@ -15,12 +15,12 @@ export interface Step {
   readonly position: Position;
 }
 
-/** Rows that are read at once. */
+/** The number of database rows that are read at once. */
 const BATCH = 500;
 
 /**
- * Yields each tagged resource after `start`, source by source, and a step without a resource after each
- * batch.
+ * Yields each tagged resource after `start`, one resource type after another, and a step without a resource
+ * after each batch.
  */
 export async function* walkTaggedResources(
   sources: readonly ResourceSource[],
@@ -50,7 +50,8 @@ export const pageTokenAt = (accountRegion: AccountRegion, { type, id }: Position
   makePageToken(listing(accountRegion), type, id);
 
 /**
- * Returns undefined for an empty token, which stands for the first page. Throws InvalidParameterException.
+ * Parses a page token. Returns undefined for an empty token, which stands for the first page. Throws
+ * InvalidParameterException.
  */
 export function parsePosition(accountRegion: AccountRegion, token = ''): Position | undefined {
   if (token === '') return undefined;

@@ -23,7 +23,7 @@ interface ListedResource extends TaggedResource {
 
 /** The resources of one kind. */
 export interface ResourceSource {
-  /** As in ResourceTypeFilters: `kms:key`. */
+  /** The resource type as ResourceTypeFilters names it, such as `kms:key`. */
   readonly type: string;
   /** Lists resources by id, starting after `after`. Returns fewer than `limit` only if there are no more. */
   list(

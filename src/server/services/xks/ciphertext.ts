@@ -10,6 +10,9 @@ import { HEADER_SIZE, NAME_SIZE, XKS_CONTEXT } from '../../../keys/engine/protoc
 const VERSION = 1;
 /** How many bytes of the key material id the ciphertext metadata contains. */
 const ID_SIZE = 16;
+/**
+ * A KMS ciphertext begins with a header, which consists of the key's name and a nonce. The nonce is the IV.
+ */
 export const IV_SIZE = HEADER_SIZE - NAME_SIZE;
 
 export interface XksCiphertext {

@@ -22,6 +22,7 @@ export interface ProxyCredential extends ProxyName, CredentialOrigin {
   readonly token: string;
 }
 
+/** Returns the context to which a credential's encrypted secret is bound. */
 const bindingOf = (accessKeyId: string, { account }: ProxyName): Binding => ({
   kind: 'access-key-secret',
   partition: PARTITION,
@@ -43,10 +44,12 @@ export const credentialTable = defineTable<ProxyCredential>({
     renewal: { byOwner: 'AWS has it. Its account creates a new credential, and deletes this one.' },
   },
   backup: 'sync',
+  // Access or the custody report depends on these rows, so the audit log tracks their state.
   isDeciding: true,
   onReset: 'clear',
   token: { binding: ({ id, value }) => bindingOf(id, value) },
   files: 'none',
+  // Each row counts towards its account's storage limit.
   charges: toAccountOfRow,
 });
 

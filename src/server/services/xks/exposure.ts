@@ -8,8 +8,8 @@ import type { ServiceCall } from '../../platform/service/operation.ts';
 import { arnOf, conditionValues, type KeyRecord, type Kms, type KmsRow } from '../kms/index.ts';
 
 /**
- * Returns the target for an action on a key of the caller's account. The key's policy binds the root user
- * too.
+ * Returns the target for an action on a key of the caller's account. The key policy must allow the action,
+ * even for the root user.
  */
 export const keyTarget = (
   key: KeyRecord,

@@ -42,20 +42,26 @@ export const xksService = defineService({
     putExternalKey,
     deleteExternalKey,
   ],
+  // The access to data that each action gives, for the custody report.
   effects: {
     CreateProxy: 'none',
     DescribeProxy: 'none',
     ListProxies: 'none',
     DeleteProxy: 'none',
-    // These two also need kms:PutKeyPolicy on each key that they expose, and the report counts that.
+    // These two also need kms:PutKeyPolicy on each key that they expose, and the report counts that
+    // permission instead.
     CreateProxyCredential: 'none',
     PutExternalKey: 'none',
     DeleteProxyCredential: 'none',
     DeleteExternalKey: 'none',
   },
+  // What an account at its storage limit may still call. `overdraft` charges the call to a small daily
+  // allowance.
   atLimit: { CreateProxyCredential: 'overdraft' },
   inConsole: [],
+  // The service has no files outside the database.
   content: 'none',
+  // The service has no section in init files (which declare resources to create), and no monitoring alerts.
   init: 'none',
   problems: 'none',
   jobs: () => ({}),

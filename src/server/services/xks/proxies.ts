@@ -40,10 +40,12 @@ export const proxyTable = defineTable<ProxyRecord>({
   sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
+  // Access or the custody report depends on these rows, so the audit log tracks their state.
   isDeciding: true,
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  // Each row counts towards its account's storage limit.
   charges: toAccountOfId,
 });
 

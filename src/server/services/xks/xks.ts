@@ -10,7 +10,7 @@ import type { Kms } from '../kms/index.ts';
 
 export interface Xks extends Pick<Platform, 'rows' | 'engine' | 'clock' | 'audit'> {
   readonly kms: Kms;
-  /** Where AWS reaches the proxies. The listener sets it; undefined if this node has none. */
+  /** The URL at which AWS reaches the proxies. It is undefined if this node does not listen for XKS calls. */
   endpoint: string | undefined;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Records the latest hash (the head) of each HSM's own audit log in the server's audit log, so that a tenant
- * can detect an HSM log that was later rewritten or truncated. Also charges the account for the size of the
- * HSM's files.
+ * can detect an HSM log that was later rewritten or truncated. It also charges the account for the HSM's
+ * files, that is, counts their size towards the account's storage limit.
  */
 import { identityFingerprint } from '../../../../keys/hsm/protocol/chain.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
@@ -13,7 +13,10 @@ import { eventOf } from './progress.ts';
 const INTERVAL_MS = 10 * 60_000;
 /** The account is charged in steps of this many bytes, so that the row rarely changes. */
 const CHARGE_STEP = 1024 * 1024;
-/** A host on another machine may lie, so these bound the rate of commits and the charge. */
+/**
+ * An HSM host on another machine may lie, so the next two constants limit the rate of commits and the bytes
+ * charged.
+ */
 const CHARGE_INTERVAL_MS = 5_000;
 const MAX_CHARGE = 2 ** 40;
 
@@ -23,9 +26,13 @@ const MAX_CHARGE = 2 ** 40;
  * charge.
  */
 export class AuditHeads {
+  /** The last recorded head of each HSM and the time of that record, by HSM id. */
   readonly #recorded = new Map<string, { readonly hash: string; readonly time: number }>();
 
-  /** Records the heads that are due. The leader calls this after each host report, every ten seconds. */
+  /**
+   * Records the heads that are due. The leader calls this after each status report of an HSM host, which
+   * arrives every ten seconds.
+   */
   async record(stored: StoredCluster, { host, events, clock }: CloudHsm): Promise<void> {
     const { value: cluster } = stored;
     for (const hsm of cluster.hsms.filter((each) => isUsable(each, host))) {
@@ -51,7 +58,7 @@ export class AuditHeads {
         additionalEventData: { ...event.additionalEventData, ...head },
       });
       this.#recorded.set(id, { hash, time });
-      // The row is out of date now. The next report records the other HSMs.
+      // The commit has made `stored` out of date, so the other HSMs are left for the next status report.
       if (logBytes !== charged) return;
     }
   }

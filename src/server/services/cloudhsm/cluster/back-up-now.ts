@@ -19,7 +19,9 @@ const JOB_AFTER_MS = 10 * 60_000;
 const LEADER_WAIT_MS = 120_000;
 const POLL_MS = 200;
 
-/** Resolves when the backup is READY. Rejects with HsmError `state` if the cluster cannot make one now. */
+/**
+ * Resolves when the backup is READY. Rejects with HsmError `state` if the cluster cannot be backed up now.
+ */
 export async function backUpNow(cluster: ClusterRecord, parts: CloudHsm): Promise<BackupRecord> {
   const problem = backupProblem(cluster, parts.host);
   if (problem !== undefined) throw new HsmError('state', problem);
@@ -28,6 +30,8 @@ export async function backUpNow(cluster: ClusterRecord, parts: CloudHsm): Promis
   const { account, region, id: backupId } = backup;
   const named = { account, region, backupId };
   const { isLeading } = parts.host;
+  // Only the leader makes backups. Any other node schedules the job at once, and waits for the leader to run
+  // it.
   const job = parts.timers.takeBackup(named, isLeading ? now + JOB_AFTER_MS : now);
   await parts.events.commit(joinChanges(change, job), eventOf(cluster, 'UpdateCluster'));
   await (isLeading ? makeBackup(named, parts) : waitForLeader(named, parts));

@@ -1,6 +1,7 @@
 /**
- * The background jobs that create, copy, expire and destroy backups of HSM clusters. Each job rereads its
- * row, and does nothing if the work is already done or was cancelled.
+ * The background jobs that create, copy, expire and destroy backups of HSM clusters. Each job receives a
+ * `timer`, which identifies its backup or cluster. The job rereads that database row, and does nothing if the
+ * work is already done or was cancelled.
  */
 
 import { DAY_MS } from '../../../../base/clock.ts';
@@ -44,18 +45,20 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
   const unlisted = [...sources.keys()]
     .flatMap((machine) => machine ?? [])
     .filter((id) => !listed.includes(id));
+  // Record each remote machine before it writes a file, so that the file can always be found and erased.
   if (unlisted.length > 0) {
     await parts.rows.commit(putBackup(stored, { machines: [...listed, ...unlisted] }));
     return makeBackup(timer, parts, leaving);
   }
   const { backupId } = timer;
-  // Count the changes first, so that the backup includes them.
+  // Count the HSMs' changes to users and keys first, so that the backup includes all that were counted.
   const changes = await changesOf(cluster.hsms, parts);
   const hsmIds = [...sources.values()];
   const results = await Promise.allSettled(
     hsmIds.map((hsmId) => parts.host.call('backup', { hsmId, backupId })),
   );
   const files = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  // The row describes the file of `leaving`, or else the first file that was written.
   const index = hsmIds.includes(leaving ?? '')
     ? hsmIds.indexOf(leaving ?? '')
     : results.findIndex(({ status }) => status === 'fulfilled');
@@ -83,6 +86,7 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
 async function copyFiles(stored: StoredBackup, source: BackupSource, parts: CloudHsm): Promise<void> {
   const { account, id: backupId, elsewhere } = stored.value;
   const original = (await parts.backups.get({ account, region: source.region }, source.backupId))?.value;
+  // True if all machines that have the source's file were marked as lost.
   const isLost =
     elsewhere !== undefined && remoteCopiesOf(stored.value).every((id) => parts.host.givenUp.has(id));
   if (original?.content === undefined || original.state === 'DELETED' || isLost)
@@ -135,7 +139,7 @@ export async function destroyBackup(timer: BackupTimer, now: number, parts: Clou
 
 /**
  * Marks the backup as being erased, and then erases it. Because the mark is committed first, a concurrent
- * call that would keep the backup either wins or is refused.
+ * call that would keep the backup either commits before the mark or is refused.
  */
 async function beginErasure(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
   await parts.rows.commit(putBackup(stored, { state: 'PENDING_DELETION', deletion: now, isErasing: true }));
@@ -216,8 +220,8 @@ async function hasSpaceForBackup(cluster: ClusterRecord, now: number, parts: Clo
 }
 
 /**
- * After this time, the expiry job releases its slot and schedules a successor, because a tenant's machine can
- * be slow on purpose.
+ * After this time, the expiry job stops and schedules a successor, so that other jobs can run. A tenant's
+ * machine can be slow on purpose.
  */
 const EXPIRY_TURN_MS = 60_000;
 
@@ -240,8 +244,8 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
 
 /**
  * Omits the two backup records that the custody report always needs. The newest record shows until when the
- * cluster had HSMs. The newest one that the server's seal could decrypt substitutes for `wasUnattended`,
- * which 0.3.0 did not record.
+ * cluster had HSMs. The newest backup that the server's seal could decrypt shows that the cluster once had
+ * automatic unlock, which release 0.3.0 did not record in the cluster's row.
  */
 function withoutEvidence(newestFirst: readonly StoredBackup[]): readonly StoredBackup[] {
   const underSeal = newestFirst.find(
@@ -256,7 +260,7 @@ const RECORD_DAYS = 30;
 const RECORDS_AT_ONCE = 100;
 
 /**
- * Removes the records of destroyed backups, of which a cluster would otherwise collect one a day for ever.
+ * Removes the records of destroyed backups, which would otherwise grow by one record per cluster and day.
  * The custody report needs a record while a copy may exist: on another machine, in a backup of the server, or
  * in the cluster of an account that restored it.
  */

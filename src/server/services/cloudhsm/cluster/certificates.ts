@@ -16,6 +16,9 @@ import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import type { HsmStatus } from '../../../../keys/hsm-host/messages.ts';
 import type { ClusterRecord, Initialization } from '../cluster.ts';
 
+/**
+ * Returns the current certificates of the cluster and its CA: the renewed ones, or else the original ones.
+ */
 export const certificationOf = ({
   renewal,
   clusterCertificate,
@@ -29,7 +32,10 @@ export const certificationOf = ({
 export const firstKeyOf = ({ clusterCertificate }: Initialization): string =>
   keyFingerprintOf(parseCertificate(clusterCertificate));
 
-/** Caches expiry times. Key stores check them several times a second, and parsing a certificate is slow. */
+/**
+ * Caches expiry times. Custom key stores check them several times a second, and parsing a certificate is
+ * slow.
+ */
 const expiries = new WeakMap<Initialization, number>();
 
 /** Returns when the certificate of the cluster or of its CA expires, in milliseconds since the epoch. */
@@ -46,9 +52,10 @@ export function expiryOfCluster({ initialization }: ClusterRecord): number {
 export const hasExpired = (cluster: ClusterRecord): boolean => expiryOfCluster(cluster) < Date.now();
 
 /**
- * Returns the row's new `initialization` if all `active` HSMs report certificates that differ from the row's.
- * That happens after a renewal, or after a restore of a backup from before a renewal. A report counts only if
- * the pinned cluster key has signed it, because a host could otherwise name a CA of its own.
+ * Returns the cluster's new `initialization` if all `active` HSMs report certificates that differ from the
+ * recorded ones. That happens after a renewal, or after a restore of a backup from before a renewal. A report
+ * counts only if it is signed by the cluster key that the server has on record, because an HSM host could
+ * otherwise name a CA of its own.
  */
 export function followRenewal(
   cluster: ClusterRecord,

@@ -1,7 +1,8 @@
 /**
- * Determines which cluster key the server pins, that is, expects in the certificates of a cluster's HSMs. The
- * key is read from the status reports of the HSM hosts, and not from the HSMs' network addresses, where an
- * attacker could impersonate an HSM.
+ * A cluster key signs the certificates of a cluster's HSMs, and can be replaced by a successor. This file
+ * determines which cluster key the server pins, that is, expects in those certificates. The key is read from
+ * the status reports of the HSM hosts, and not from the HSMs' network addresses, where an attacker could
+ * impersonate an HSM.
  */
 import {
   checkIssuer,

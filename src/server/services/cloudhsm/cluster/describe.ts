@@ -35,7 +35,7 @@ export function describeCluster(cluster: ClusterRecord, host: HsmHosts): Cluster
 }
 
 /**
- * Returns the API's `Hsm`. An ACTIVE one that has a problem is shown as DEGRADED, with advice in
+ * Returns the API's `Hsm`. An ACTIVE HSM that has a problem is shown as DEGRADED, with advice in
  * StateMessage.
  */
 export function describeHsm(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): Hsm {
@@ -52,8 +52,9 @@ export function describeHsm(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHos
 }
 
 /**
- * Returns the cluster's tags, with the current mode and quorum, which administrators may have changed. A
- * quorum tag that was given to CreateCluster is dropped, because only the HSMs can state a quorum.
+ * Returns the cluster's tags, with the current unlock mode and quorum (the number of administrators who must
+ * approve), which administrators may have changed. A quorum tag that was given to CreateCluster is dropped,
+ * because only the HSMs can state a quorum.
  */
 export const tagsOf = ({ tags, start, device, quorum }: ClusterRecord) => [
   ...tags
@@ -80,15 +81,17 @@ function hsmState(
   return { State, ...(problem !== undefined && { StateCode: problem.code, StateMessage: problem.message }) };
 }
 
-/** Whether the HSM can be used through its host now, such as for a backup. */
+/** Whether the HSM can be used now through its HSM host (the process that runs it), such as for a backup. */
 export const isUsable = (hsm: HsmRecord, host: HsmHosts): boolean =>
   hsm.state === 'ACTIVE' && host.state(hsm.id) === 'active';
 
-/** Whether clients can use the HSM now. They also need valid certificates. */
+/** Whether clients can use the HSM now. Unlike the HSM host, clients refuse expired certificates. */
 export const isServing = (cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): boolean =>
   isUsable(hsm, host) && !hasExpired(cluster);
 
-/** Whether the HSM waits for a secret that only its tenant has. */
+/**
+ * Whether the HSM has manual unlock (`attended`) and waits for the unlock code, which only its tenant has.
+ */
 export const awaitsUnlockCode = ({ start }: ClusterRecord, { id }: HsmRecord, host: HsmHosts): boolean =>
   start === 'attended' && host.state(id) === 'locked';
 

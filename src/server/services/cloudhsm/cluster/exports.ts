@@ -6,8 +6,9 @@
  * Without these records, the custody report could claim that a key exists only in HSMs although a copy has
  * left them. The server reads the receipts page by page, verifies each signature, commits the page, and only
  * then lets the HSM drop those receipts. A tenant's machine can invent any number of receipts, so each read
- * is limited in pages and time. If receipts may have been lost, the cluster gets a permanent flag that says
- * so.
+ * is limited in pages and time. If receipts may have been lost, the cluster gets a permanent flag: `unheard`
+ * if some exports may never be known, or `wasCutShort` if a limit has interrupted a read. A "zeroized" HSM is
+ * one that has erased its keys.
  */
 
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
@@ -34,8 +35,8 @@ import { eventOf } from './progress.ts';
 /** The most pages in one read: a million receipts, whose ids alone would not fit into a cluster's backup. */
 const MAX_PAGES = 10_000;
 /**
- * The time limit for the read before an HSM is removed. That job occupies one of a few slots that all
- * accounts share.
+ * The time limit for the read before an HSM is removed. Only a few background jobs run at a time, and all
+ * accounts share that capacity.
  */
 const LAST_READING_MS = 120_000;
 /**
@@ -44,7 +45,7 @@ const LAST_READING_MS = 120_000;
  */
 const REPORT_READING_MS = 20_000;
 
-/** One attempt to read the lists of one HSM. */
+/** One attempt to read an HSM's lists of exported keys and of unwrapped (imported) keys. */
 interface Reading {
   readonly cluster: ClusterRecord;
   readonly hsmId: string;
@@ -58,8 +59,8 @@ interface Reading {
  * another caller records them concurrently.
  *
  * After `deadline`, a time of `performance.now()`, no more pages are requested from a tenant's machine. A
- * caller that could delay other accounts MUST set a deadline. The reconciler does not, so that even the
- * longest list is recorded in the end.
+ * caller that could delay other accounts MUST set a deadline. The background task that follows the HSMs'
+ * status (the reconciler) sets no deadline, so that even the longest list is recorded in the end.
  */
 export async function recordExports(
   cluster: ClusterRecord,
@@ -72,13 +73,14 @@ export async function recordExports(
     return tryRecordFrom({ cluster, hsmId: hsm.id, isOnTenantMachine, deadline }, parts);
   };
   try {
-    // Other HSMs may lack the last exports of an erased one, which reports them until its process ends.
+    // Read zeroized HSMs first, because the other HSMs may lack their last exports. A zeroized HSM reports
+    // its exports until its process ends.
     let erased = 0;
     for (const hsm of inState('zeroized')) if (await tryRecord(hsm)) erased += 1;
     for (const hsm of inState('active')) if (await tryRecord(hsm)) return true;
     return erased > 0 && erased === cluster.hsms.length;
   } catch (error) {
-    // An HSM had more than was recorded, so the shorter list of another must not count as complete.
+    // A limit interrupted the read of one HSM, so the shorter list of another HSM must not count as complete.
     if (!(error instanceof QuotaError)) throw error;
     await mark(cluster, 'wasCutShort', parts);
     return false;
@@ -94,14 +96,15 @@ export async function recordExportsForReport(cluster: ClusterRecord, parts: Clou
   try {
     return await retryConflicts(() => recordExports(cluster, parts, deadline));
   } catch (error) {
-    // A tenant's machine can cause a conflict each time, which must not fail the reports of others.
+    // A tenant's machine can cause a conflict each time, which must not fail the custody reports of other
+    // accounts.
     ignoreConflict(error);
     await mark(cluster, 'wasCutShort', parts);
     return false;
   }
 }
 
-/** Sets a permanent flag of the cluster, even at the account's limit. */
+/** Sets a permanent flag of the cluster, even if the account has reached its storage limit. */
 const mark = (
   cluster: ClusterRecord,
   flag: 'unheard' | 'wasCutShort',
@@ -145,7 +148,7 @@ async function readPages(
 
 /**
  * Commits one page of records. Records from a tenant's machine are subject to the account's storage limit and
- * the disk's reserve, because that machine can invent any number of them.
+ * cannot use the reserved free disk space, because that machine can invent any number of them.
  */
 async function commitPage(
   { cluster, hsmId, isOnTenantMachine }: Reading,
@@ -153,8 +156,8 @@ async function commitPage(
   inserts: readonly RowsChange[],
   { events }: CloudHsm,
 ): Promise<void> {
-  // Copies of a key have one lineage, and two keys can be wrapped into the same bytes. The first record
-  // stays.
+  // Keep only the first record with each id. Ids can repeat, because copies of a key share a lineage (the
+  // identifier of their key material), and two keys can be wrapped into the same bytes.
   const all = inserts.flatMap((each) => each.put ?? []);
   const put = [...Map.groupBy(all, ({ id }) => id).values()].flatMap((same) => same.slice(0, 1));
   if (put.length === 0) return;
@@ -168,6 +171,7 @@ async function recordReceipts(reading: Reading, after: string, parts: CloudHsm):
   const { cluster, hsmId } = reading;
   const read = receiptReader(cluster);
   const { exports } = await parts.host.call('exports', { hsmId, after });
+  // A receipt is empty if the HSM has dropped it after an earlier acknowledgement.
   const stored = exports.filter(({ receipt }) => receipt.length > 0);
   for (const { id, receipt } of exports)
     if (receipt.length === 0) await checkRemoved(id, hsmId, cluster, parts);
@@ -249,7 +253,8 @@ const hasForm = (form: RegExp, ...values: readonly unknown[]): boolean =>
   values.every((value) => typeof value === 'string' && form.test(value));
 
 /**
- * Validates a signed statement's fields. A machine's owner can obtain the key of its HSMs, and sign any JSON.
+ * Validates the signed fields of a receipt. A machine's owner can obtain the key of its HSMs, and sign any
+ * JSON.
  */
 const isWellFormed = ({ wrapped, wrappingKey = wrapped, ...stated }: ExportStatement): boolean =>
   hasForm(NAME, stated.clusterId, stated.hsmId) &&

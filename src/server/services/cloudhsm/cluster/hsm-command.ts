@@ -11,8 +11,9 @@ export function hsmCommand(cluster: ClusterRecord, hsm: HsmRecord, parts: CloudH
   const status = parts.host.status(hsm.id);
   switch (parts.host.state(hsm.id)) {
     case 'locked':
-      // An HSM that is restored from a backup has no certificate yet. The user must supply its identity,
-      // which must not come from the server, because the check protects against a compromised server.
+      // An HSM that is restored from a backup has no certificate yet. The user must supply its identity (the
+      // fingerprint of its public key), which must not come from the server, because the check protects
+      // against a compromised server.
       return unlockCommand([address]) + (status?.certificate === '' ? ' --identity' : '');
     case 'joining': {
       const member = cluster.hsms.find((each) => isUsable(each, parts.host));

@@ -8,6 +8,7 @@ import { formatAddress } from '../rules/addresses.ts';
 import { machineProblem } from '../rules/machine.ts';
 import { expiryOfCluster, hasExpired } from './certificates.ts';
 
+/** The maximum length of a StateMessage, in characters. */
 const MAX_LENGTH = 300;
 
 type ProblemInState = (hsm: HsmRecord, reason: string, address: string) => HsmProblem | undefined;
@@ -64,7 +65,8 @@ export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHost
       `Its machine cannot connect to the machine of ${cutOff}, so no keys are replicated or created. Allow connections between them to the port of their HSM hosts.`,
     );
   const address = formatAddress(cluster, hsm, host);
-  // An HSM that is restored from a backup has no certificate until it is unlocked.
+  // An HSM that is restored from a backup has no certificate until it is unlocked, so the user must identify
+  // it with `--identity`.
   const proof = state === 'locked' && status.certificate === '' ? `${address} --identity` : address;
   return problemsByState[state](hsm, status.reason, proof);
 }

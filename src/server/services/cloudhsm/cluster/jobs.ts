@@ -1,6 +1,7 @@
 /**
  * The background jobs that finish creating, initializing and deleting clusters, and that remove HSMs. Each
- * job rereads its row, and does nothing if the work is already done or was cancelled.
+ * job receives a `timer`, which identifies its cluster or HSM. The job rereads the cluster's database row,
+ * and does nothing if the work is already done or was cancelled.
  */
 
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
@@ -54,6 +55,7 @@ async function initialize(cluster: ClusterRecord, hsm: HsmRecord, { host }: Clou
   requireReachable(cluster, hsm, host);
   const hsmId = hsm.id;
   const { clusterCertificate: certificate = '', trustAnchor = '' } = cluster.initialization ?? {};
+  // An earlier run of this job may have sent the certificates already.
   if ((await host.call('describe', { hsmId })).clusterCertificate !== '') return true;
   try {
     await host.call('initialize', { hsmId, certificate, trustAnchor });
@@ -77,8 +79,9 @@ export async function finishDeletion(timer: ClusterTimer, now: number, parts: Cl
 }
 
 /**
- * Takes a final backup if one was requested, records exports, then erases the HSM and frees its address. If
- * its machine cannot be reached and another HSM serves, it is recorded as lost instead of erased.
+ * Takes a final backup if one was requested, records the keys that were exported from the HSM, then erases
+ * the HSM and frees its address. If its machine cannot be reached and another HSM is usable, the HSM is
+ * recorded as lost instead of erased.
  */
 export async function removeHsm(timer: HsmTimer, parts: CloudHsm): Promise<void> {
   const found = await findDeleted(timer, parts);
@@ -103,7 +106,10 @@ export async function removeHsm(timer: HsmTimer, parts: CloudHsm): Promise<void>
   parts.reconcile(left.stored.id);
 }
 
-/** Erases one lost HSM whose machine is back, if there is any. Returns whether it did. */
+/**
+ * Erases one HSM that was deleted while its machine was unreachable, if that machine is back. HSMs that were
+ * marked as lost (`givenUp`) are never erased. Returns whether an HSM was erased.
+ */
 export async function eraseLostHsm(stored: StoredCluster, { host, events }: CloudHsm): Promise<boolean> {
   const { value: cluster } = stored;
   const hsm = cluster.lost?.find(

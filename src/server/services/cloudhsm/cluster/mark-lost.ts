@@ -1,10 +1,10 @@
 /**
  * Marks HSMs as lost when their machine is permanently unreachable (docs/internals/decisions/lost-hsms.md).
  *
- * Deleting an HSM waits for its last backup, its export receipts and its erasure. Disconnecting a key store
- * waits until every HSM has discarded a password. Marking an HSM as lost ends all these waits, because one
- * commit moves the HSM from the cluster's `hsms` to its `lost` list. The custody report still counts a lost
- * HSM as a holder of the keys.
+ * Deleting an HSM waits for its last backup, for the records of the keys that it has exported, and for its
+ * erasure. Disconnecting a custom key store waits until every HSM has discarded the store's password. Marking
+ * an HSM as lost ends all these waits, because one commit moves the HSM from the cluster's `hsms` to its
+ * `lost` list. The custody report still counts a lost HSM as a holder of the keys.
  */
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -27,12 +27,13 @@ export function markHsmsLost(
   const lost = (left.lost ?? []).map((hsm) =>
     isChosen(hsm) ? { deleted: now, deletedIn: start, givenUp: now, ...hsm } : hsm,
   );
-  // A lost HSM may have exported a key after its last report, and after it lost contact with the other
-  // members.
+  // A lost HSM may have exported a key after its last report, and after it lost contact with the other HSMs.
+  // The flag `unheard` records that the cluster's exports may be incomplete. An HSM is `heard` if all its
+  // exports are recorded.
   const unheard = state === 'ACTIVE' && leaving.some(({ heard }) => !heard) && { unheard: true };
   const change = replaceCluster(stored, { ...left, lost, ...unheard });
-  // The job that deletes an HSM would have finished its last backup. Another HSM now makes it, or it is
-  // cancelled.
+  // The job that deletes an HSM would have finished its last backup. A separate job now makes that backup
+  // from another HSM, or cancels it.
   const backups = leaving.flatMap(({ lastBackup }) => lastBackup ?? []);
   return joinChanges(
     hsmsByAddress.deleteWith(change, ...leaving.map(({ address }) => address)),

@@ -1,6 +1,7 @@
 /**
  * Computes the next update to a cluster's row from the status that its HSMs report, for example when an HSM
- * has started, was locked or detected tampering. The reconciler commits one update at a time.
+ * has started, was locked or detected tampering. The reconciler, the background task that keeps HSMs and rows
+ * in sync, commits one update at a time.
  */
 
 import { modes } from '../../../../keys/hsm/protocol/values.ts';
@@ -27,6 +28,7 @@ import { createBackupWithJob, scheduleFirstBackup } from './new-backup.ts';
 import { forgetHolder, strengthenQuorum, weakenQuorum } from './quorum.ts';
 import { tamperingOf } from './tampering.ts';
 
+/** One update to a cluster's database row, and the audit event that is committed with it. */
 export interface Progress {
   readonly change: RowsChange;
   readonly event: ClusterEvent;
@@ -36,8 +38,8 @@ export interface Progress {
  * Returns the next update with its audit event, or undefined if the row is up to date.
  *
  * `isRateLimited` means that the account has reached its rate limit for such updates. Then the function
- * returns only updates without which the row would look safer than the cluster is. An HSM cannot trigger
- * those repeatedly, because the updates that undo them are rate-limited.
+ * returns only updates without which the row would look safer to the custody report than the cluster is. An
+ * HSM cannot trigger those updates repeatedly, because the updates that undo them are rate-limited.
  */
 export function progressOf(
   stored: StoredCluster,
@@ -45,6 +47,7 @@ export function progressOf(
   isRateLimited = false,
 ): Progress | undefined {
   const { value: cluster } = stored;
+  // Record the new name of any machine that was renamed.
   for (const { id, names } of machinesOf(cluster)) {
     const name = parts.host.find({ account: cluster.account, machine: id })?.machine;
     if (name === undefined || name === names.at(-1)) continue;
@@ -84,7 +87,10 @@ function tamperingStep(
   return { change: putHsm(stored, hsm.id, { tampering }), event: { ...event, additionalEventData } };
 }
 
-/** Records that an HSM was unlocked, that it now unlocks automatically, or that its quorum has changed. */
+/**
+ * Records that an HSM was unlocked, that it now unlocks automatically, or that its quorum (the number of
+ * administrators who must approve) has changed.
+ */
 function exposureStep(
   stored: StoredCluster,
   hsm: HsmRecord,
@@ -101,6 +107,10 @@ function exposureStep(
   return { change: putHsm(stored, hsm.id, { lockedSince: null }), event };
 }
 
+/**
+ * Returns the next routine update, such as activation, a new cluster key or renewed certificates. Unlike the
+ * updates above, these may be postponed by the rate limit.
+ */
 function stepOf(
   stored: StoredCluster,
   hsm: HsmRecord,
@@ -129,19 +139,19 @@ function stepOf(
     parts.host.state(id) === 'active' ? (parts.host.status(id) ?? []) : [],
   );
   if (hsm.state === 'ACTIVE' && isSuccession(cluster, clusterKeys, active)) {
-    // Clients would refuse an HSM that is restored with the former key.
+    // Take a new backup, because clients would refuse an HSM that is restored with the former cluster key.
     const backup = cluster.clusterKeys ? createBackupWithJob(cluster, parts.clock.now(), parts) : {};
     return change('UpdateCluster', { clusterKeys }, backup);
   }
   const initialization = hsm.state === 'ACTIVE' ? followRenewal(cluster, active) : undefined;
   if (initialization !== undefined) {
-    // An HSM that is restored from an earlier backup would need the renewal again.
+    // Take a new backup, because an HSM that is restored from an earlier one would need the renewal again.
     const backup = createBackupWithJob({ ...cluster, initialization }, parts.clock.now(), parts);
     return change('UpdateCluster', { initialization }, backup);
   }
   const stronger = cluster.state === 'ACTIVE' ? strengthenQuorum(cluster, parts.host) : undefined;
   if (stronger !== undefined) {
-    // An HSM that is restored from an earlier backup would lack the quorum.
+    // Take a new backup, because an HSM that is restored from an earlier one would lack the quorum.
     const backup = cluster.quorum ? {} : createBackupWithJob(cluster, parts.clock.now(), parts);
     return change('UpdateCluster', stronger, backup);
   }
@@ -163,7 +173,7 @@ function stepOf(
     {
       hsms,
       ...(hsm.beginning === 'restore' && clusterKeys.length > 0 && { clusterKeys }),
-      // A backup may bring back an earlier unlock code.
+      // Drop the declaration of who holds the unlock code, because a backup may bring back an earlier code.
       ...(hsm.beginning === 'restore' && forgetHolder(cluster)),
       ...(daily !== undefined && { nextBackup: daily.due }),
     },
@@ -172,6 +182,7 @@ function stepOf(
   );
 }
 
+/** Whether the HSM's creation is complete, given the state that it reports. */
 const isMade = (hsm: HsmRecord, state: string | undefined): boolean =>
   state === 'active' || (hsm.beginning === 'first' && (state === 'uninitialized' || state === 'initialized'));
 

@@ -1,18 +1,22 @@
 /**
- * Copies the administrator quorum that a cluster's HSMs report into the cluster's row. The HSMs enforce the
- * quorum. The row records it only for the API and the custody report.
+ * Copies the quorum (the number of administrators who must approve) that a cluster's HSMs report into the
+ * cluster's database row. The HSMs enforce the quorum. The row records it only for the API and the custody
+ * report.
  *
  * The row must never look safer than the cluster is. So the quorum is removed from the row as soon as one HSM
  * disagrees, and is recorded again only when all active HSMs agree. Every change of the quorum passes through
- * this removal, which also drops `keeperSince`, the declaration that only a designated holder has the unlock
- * code. That is intended: between two reports the quorum may have been off, and a single administrator may
- * have replaced the code.
+ * this removal, which also drops `keeperSince`, the declaration that only a designated holder has the code
+ * that unlocks the HSMs. That is intended: between two reports the quorum may have been off, and a single
+ * administrator may have replaced the code.
  */
 
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import type { ClusterQuorum, ClusterRecord } from '../cluster.ts';
 
-/** Returns the quorum of each active HSM, or undefined for one that has none. */
+/**
+ * Returns the quorum of each active HSM, or undefined for an HSM without a quorum. `hasGivenPasswords` means
+ * that an administrator has a password that another administrator chose.
+ */
 const reportsOf = ({ hsms }: ClusterRecord, host: HsmHosts): readonly (ClusterQuorum | undefined)[] =>
   hsms
     .filter(({ id, state }) => state === 'ACTIVE' && host.state(id) === 'active')
@@ -21,6 +25,7 @@ const reportsOf = ({ hsms }: ClusterRecord, host: HsmHosts): readonly (ClusterQu
       return size > 1 ? { size, since, hasGivenPasswords: givenPasswords > 0 } : undefined;
     });
 
+/** Whether all reports match the given quorum. */
 const areAll = (reports: readonly (ClusterQuorum | undefined)[], { size, since }: ClusterQuorum): boolean =>
   reports.every((each) => each?.size === size && each.since === since);
 

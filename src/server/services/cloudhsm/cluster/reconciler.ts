@@ -1,6 +1,7 @@
 /**
  * Keeps the HSMs and their database rows in sync. Every node tracks the status of the HSMs that the rows
- * list. The leader node also asks the hosts to run those HSMs, and updates the rows from the reported status.
+ * list. The leader node also asks the HSM hosts to run those HSMs, and updates the rows from the reported
+ * status. A `Term` is one period in which this node is the leader.
  */
 
 import type { Log } from '../../../../base/log.ts';
@@ -35,6 +36,7 @@ const RATE_LIMIT = { burst: 200, perSecond: 1 / 60 };
  * cluster is named by the cluster's row id.
  */
 const ALL_CLUSTERS = 'all clusters';
+/** The task that erases files of deleted backups which are still on remote machines. */
 const LEFT_BACKUPS = 'left backups';
 /**
  * The name prefix, before a cluster's row id, of the task that records key exports. It is a separate task
@@ -44,7 +46,7 @@ const EXPORTS = 'exports of ';
 
 /**
  * Runs idempotent passes over clusters: one at a time for each cluster, so that a slow host delays only its
- * own. A failed pass is retried after a second.
+ * own clusters. A failed pass is retried after a second.
  */
 export class Reconciler {
   readonly #parts: CloudHsm;
@@ -55,9 +57,9 @@ export class Reconciler {
   readonly #retries = new Map<string, NodeJS.Timeout>();
   /** The last `run` request for each HSM, since this node became the leader or a host was connected. */
   #requested = new Map<string, string>();
-  /** Row id of the cluster by HSM. */
+  /** The row id of each HSM's cluster, by HSM id. */
   readonly #clusterOf = new Map<string, string>();
-  /** The number of recorded exports and unwrapped keys, keyed by cluster. */
+  /** The number of recorded key exports and unwrapped (imported) keys, by cluster id. */
   readonly #exports = new Map<string, number>();
   /** Row ids of clusters without an active HSM, except those that only their tenant can fix. */
   readonly #degraded = new Set<string>();
@@ -98,8 +100,8 @@ export class Reconciler {
     this.#term = term;
     this.#parts.host.lead(term);
     this.#beginAgain();
-    // Passes that are under way are not awaited: a host may be slow, and their commits and requests are
-    // fenced.
+    // Stopping does not wait for running passes, because a host may be slow. That is safe, because the
+    // commits and requests of a former leader are refused.
     return () => {
       this.#term = undefined;
       this.#parts.host.lead(undefined);
@@ -119,11 +121,12 @@ export class Reconciler {
   async stop(): Promise<void> {
     this.#stopped = true;
     for (const retry of this.#retries.values()) clearTimeout(retry);
-    // A tenant's machine could keep a pass waiting.
+    // Close the connections to machines that tenants have added, because they could keep a pass waiting.
     for (const host of this.#parts.host.remote) if (host.options.added) host.close();
     await Promise.all(this.#running.values());
   }
 
+  /** Forgets which `run` requests were sent, and reconciles all clusters, or those of one account. */
   #beginAgain(account = ''): void {
     this.#requested = new Map(
       this.#requested.entries().filter(([hsm]) => !this.#clusterOf.get(hsm)?.startsWith(account)),
@@ -177,6 +180,7 @@ export class Reconciler {
     const stored = await this.#parts.rows.get(clusterTable, id);
     if (stored === undefined) return;
     const plan = await findPlan(this.#parts, id);
+    // After a restore of the server, a stored plan replaces the cluster's HSMs before any of them runs.
     if (plan !== undefined)
       return this.#term?.run(async () => {
         const change = carryOutPlan(stored, plan.value, this.#parts);
@@ -188,13 +192,14 @@ export class Reconciler {
       try {
         await this.#act(stored);
       } finally {
-        // One failing machine must not keep the HSMs on others from being read and charged.
+        // Record key exports, audit log hashes and storage use even if one of the cluster's machines failed.
         this.#schedule(EXPORTS + id);
         await this.#auditHeads.record(stored, this.#parts);
       }
     });
   }
 
+  /** Updates this node's in-memory view of the cluster. Every node does this. */
   #observe(stored: StoredCluster): void {
     const { id, value: cluster } = stored;
     const { host } = this.#parts;
@@ -211,6 +216,7 @@ export class Reconciler {
     this.#parts.images.refresh(cluster);
   }
 
+  /** Asks the hosts to run the cluster's HSMs, and updates its row. Only the leader does this. */
   async #act(stored: StoredCluster): Promise<void> {
     const { value: cluster } = stored;
     const limit = await limitOf(cluster, this.#parts);

@@ -2,8 +2,8 @@
  * Refreshes the state and key exports of HSMs before a custody report is computed.
  *
  * A slow machine of one tenant must not delay other reports: the operator's report covers all accounts, and
- * tenants' queries share a few slots. So a report waits only briefly for a tenant's machine, and then notes
- * that exports may be missing. The read continues in the background. Later reports do not wait for that
+ * only a few tenants' queries run at a time. So a report waits only briefly for a tenant's machine, and then
+ * notes that exports may be missing. The read continues in the background. Later reports do not wait for that
  * cluster at all, until one of its reads has finished in time.
  */
 import { setTimeout as delay } from 'node:timers/promises';
@@ -19,7 +19,7 @@ const TIMEOUT_MS = 3000;
 export class ReportReadings {
   readonly #parts: CloudHsm;
   readonly #timeoutMs: number;
-  /** The ids of the clusters whose last reading was late, and whether one is under way. */
+  /** The ids of the clusters whose last read was late, and whether another read is under way. */
   readonly #slow = new Map<string, 'reading' | 'idle'>();
 
   constructor(parts: CloudHsm, timeoutMs = TIMEOUT_MS) {

@@ -30,6 +30,7 @@ export function restoreHsms(
   const hsms = first === undefined ? [] : [restoredFrom(first, backup), ...others];
   const hours = value.hsms.reduce((sum, hsm) => sum + ageInHours(hsm, backup.created), meteredHours);
   const leaving = value.hsms.filter(({ state }) => state === 'DELETE_IN_PROGRESS');
+  // The deletion jobs would have made these final backups, so they need jobs of their own now.
   const begun = leaving.flatMap(({ lastBackup }) => lastBackup ?? []);
   return joinChanges(
     hsmsByAddress.deleteWith(
@@ -41,8 +42,8 @@ export function restoreHsms(
 }
 
 /**
- * Returns the replacement for an HSM. It needs a new id, because use counts are keyed by HSM id and boot
- * number, and the replacement starts counting at 1.
+ * Returns the replacement for an HSM. It needs a new id, because the counts of key uses are stored by HSM id
+ * and boot number, and the replacement's boot number starts again at 1.
  */
 function newHsmFor({ zone, address }: HsmRecord, created: number): HsmRecord {
   const id = newId('hsm');

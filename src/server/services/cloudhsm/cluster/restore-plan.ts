@@ -3,8 +3,8 @@
  *
  * Normally the restore replaces each cluster's local HSMs by updating the cluster's row. That is impossible
  * if the row is damaged, and after the row's repair the old HSMs would run again, perhaps from files that
- * lack newer keys. So the restore stores a plan in a separate row, and the reconciler applies the plan before
- * it runs any HSM of that cluster.
+ * lack newer keys. So the restore stores a plan in a separate row, and the reconciler (the background task
+ * that starts HSMs) applies the plan before it runs any HSM of that cluster.
  */
 
 import type { RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
@@ -16,7 +16,10 @@ import type { ClusterImage } from '../images/image.ts';
 import { restoreHsms } from './restore-hsms.ts';
 
 export interface RestorePlan {
-  /** The cluster's images (its snapshots in the server's backup) that have no backup row yet. */
+  /**
+   * The cluster's images (its snapshots in the server's backup) that are not yet recorded as CloudHSM
+   * backups.
+   */
   readonly images: readonly ClusterImage[];
   /** The newest backup or image whose file exists. */
   readonly newest?: Pick<BackupRecord, 'id' | 'created'>;
@@ -25,18 +28,22 @@ export interface RestorePlan {
 const planTable = settingTable.as<RestorePlan>();
 const planId = (clusterRow: string): string => `restore-hsms/${clusterRow}`;
 
+/** Whether the cluster is active and has HSMs on the server's own machine. */
 export const hasLocalHsms = ({ state, hsms, elsewhere }: ClusterRecord): boolean =>
   state === 'ACTIVE' && hsms.length > 0 && elsewhere === undefined;
 
 export const findPlan = ({ rows }: CloudHsm, clusterRow: string) => rows.get(planTable, planId(clusterRow));
 
-/** Returns the change that stores a plan, or with undefined removes it. */
+/** Returns the change that stores `plan`, or that removes the stored plan if `plan` is undefined. */
 export function replacePlan(clusterRow: string, stored: Stored<RestorePlan> | undefined, plan?: RestorePlan) {
   if (plan !== undefined) return planTable.upsert(planId(clusterRow), stored, plan);
   return stored === undefined ? {} : planTable.delete(stored);
 }
 
-/** Returns the change that gives the images their rows, and recreates the HSMs from the newest backup. */
+/**
+ * Returns the change that records the images as CloudHSM backups, and recreates the HSMs from the newest
+ * backup.
+ */
 export function carryOutPlan(
   cluster: StoredCluster,
   { images, newest }: RestorePlan,

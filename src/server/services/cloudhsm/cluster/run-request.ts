@@ -45,6 +45,7 @@ export function runRequest(
   const peer = (other: HsmRecord): RunRequest['peers'][number] => ({
     hsmId: other.id,
     changes: parts.host.status(other.id)?.changes ?? 0,
+    // Of two HSMs on different machines, only the one with the greater id gets a route to the other.
     route:
       hsm.id > other.id
         ? presumedHost(cluster, other, parts.host)?.options.route?.(other.id, hsm.id)
@@ -75,9 +76,9 @@ export function runRequest(
 }
 
 /**
- * Returns the members that HSMs still report, but the cluster no longer has. The row is read after the
- * reports, and the read bypasses the cache, because a new member that was removed by mistake would miss keys
- * unnoticed.
+ * Returns the ids of HSMs that other HSMs still report as members, but that the cluster no longer has. The
+ * cluster's row is read after the reports, and the read bypasses the cache, because a new member that was
+ * removed by mistake would miss keys unnoticed.
  */
 export async function removedMembers(
   stored: StoredCluster,

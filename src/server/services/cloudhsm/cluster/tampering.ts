@@ -4,7 +4,7 @@ import type { HsmRecord } from '../cluster.ts';
 
 /**
  * Returns the tampering that an HSM has detected, or null. A halted HSM loses the reason when it restarts, so
- * the value in its row applies until the HSM has verified its files.
+ * the value that is recorded in the database applies until the HSM has verified its files.
  */
 export function tamperingOf({ id, tampering }: HsmRecord, host: HsmHosts): Tampering | null {
   const state = host.state(id);

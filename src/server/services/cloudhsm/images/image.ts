@@ -11,7 +11,11 @@ export interface ClusterImage {
   /** Milliseconds since the epoch. */
   readonly created: number;
   readonly content: BackupContent;
-  /** Set if the HSMs are on another machine: docs/internals/formats/hsm-image.md. */
+  /**
+   * Set if the HSMs are on another machine. `target` is how that machine is set up to send images. If it
+   * encrypts them under its owner's recovery key, `recipient` is the public half of that key
+   * (docs/internals/formats/hsm-image.md).
+   */
   readonly remote?: {
     readonly target: Exclude<BackupTargetKind, 'none'>;
     readonly machine: string;
@@ -29,7 +33,7 @@ export interface ImageWithBytes {
   readonly bytes: Buffer;
 }
 
-/** Whether the image has all of these changes, which are counted by HSM id. */
+/** Whether the image is up to date. `changes` has the number of changes to users and keys, by HSM id. */
 export const hasChanges = ({ content }: ClusterImage, changes: Readonly<Record<string, number>>): boolean =>
   Object.entries(changes).every(([id, made]) => made <= (content.changes[id] ?? 0));
 
@@ -44,8 +48,8 @@ export interface ImageRepository {
   readonly isOnDataDisk: boolean;
   /**
    * Returns `size` bytes of a stored image from offset `at`, or fewer at its end. Resolves with undefined if
-   * the image is damaged or unreadable. Callers, identified by `party`, are served in turn, and one with too
-   * many pending reads gets ThrottlingException.
+   * the image is damaged or unreadable. Callers, identified by `party` (such as an account id), are served in
+   * turn, and a caller with too many pending reads gets ThrottlingException.
    */
   read(party: string, copy: string, at: number, size: number): Promise<Buffer | undefined>;
   /** Starts a recovery point soon, if this node writes the repository. */

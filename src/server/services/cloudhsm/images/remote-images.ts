@@ -3,11 +3,11 @@
  * the server's backup repository.
  *
  * Every change on the server waits for a recovery point, so a recovery point must never wait for a machine
- * that a tenant controls. The leader therefore fetches an image in the background as soon as a host reports a
- * change, and the next recovery point includes whatever has arrived. Only CreateKey in that cluster waits.
- * After the HSMs have generated the key, the call reads their change counts, and commits the key's row once a
- * recovery point has an image with those counts. If no such image arrives, the key is not created, and the
- * cleanup job for orphaned keys removes it from the HSMs.
+ * that a tenant controls. The leader therefore fetches an image in the background as soon as an HSM host
+ * reports a change to users or keys, and the next recovery point includes whatever has arrived. Only
+ * CreateKey in that cluster waits. After the HSMs have generated the key, the call reads their change counts,
+ * and commits the key's row once a recovery point has an image with those counts. If no such image arrives,
+ * the key is not created, and the cleanup job for orphaned keys removes it from the HSMs.
  *
  * An HSM counts a change before it has replicated the change. So an image from another HSM can be labelled
  * with a count that includes a key which the image lacks. Comparing the number of keys detects this: the
@@ -67,7 +67,9 @@ export class RemoteImages {
   /** Undefined until the data folder is known. */
   spares: SpareImages | undefined;
   readonly #parts: Parts;
-  /** The following are keyed by cluster id. */
+  /**
+   * The images that no recovery point has taken yet. This and the next four fields are keyed by cluster id.
+   */
   readonly #fetched = new Map<string, ImageWithBytes>();
   readonly #fetching = new Set<string>();
   readonly #failures = new Map<string, { readonly message: string; readonly at: number }>();
@@ -87,12 +89,18 @@ export class RemoteImages {
     return this.repository?.images.find((image) => image.clusterId === clusterId);
   }
 
-  /** See `ImageRepository.read`. */
+  /**
+   * Returns `size` bytes of a stored image from offset `at`, or undefined if it is unreadable. `party`
+   * identifies the caller for fair scheduling.
+   */
   async read(party: string, { copy }: StoredImage, at: number, size: number): Promise<Buffer | undefined> {
     return this.repository?.read(party, copy, at, size);
   }
 
-  /** Returns why new keys are not backed up, and what to do. Without a cluster, they are the server's own. */
+  /**
+   * Returns why new keys are not backed up, and what to do. Without `cluster`, the answer is about the
+   * server's own KMS keys.
+   */
   whyNotBackedUp(cluster?: ClusterRecord): string | undefined {
     if (this.repository === undefined) return NO_REPOSITORY;
     if (cluster?.device !== undefined) return `The keys are only in the hardware HSM ${cluster.device}.`;
@@ -106,14 +114,15 @@ export class RemoteImages {
   }
 
   /**
-   * Resolves when the repository has all that the cluster's HSMs have now, or at once if they send no images.
-   * Rejects with KMSInternalException if that takes too long, unless the operator accepts keys without a
-   * backup.
+   * Resolves when the repository has all current users and keys of the cluster's HSMs, or at once if they
+   * send no images. Rejects with KMSInternalException if that takes too long, unless the operator accepts
+   * keys without a backup.
    */
   async awaitImage(cluster: ClusterRecord): Promise<void> {
     const { repository } = this;
     const { host } = this.#parts;
-    // A host that has just disconnected may have a backup target, so it does not count as sending no images.
+    // A host that has just disconnected may be configured to send images, so it does not count as sending no
+    // images.
     const sendsNone = cluster.hsms.every(
       (hsm) => host.find(locationOf(cluster, hsm))?.backupTarget.kind === 'none',
     );
@@ -157,8 +166,8 @@ export class RemoteImages {
   }
 
   /**
-   * In the background, updates the spare, and on the leader fetches an image if the cluster has changed.
-   * Never throws.
+   * In the background, updates the local spare copy of the cluster's image, and on the leader fetches an
+   * image if the cluster has changed. Never throws.
    */
   refresh(cluster: ClusterRecord): void {
     const { id, account, state, hsms } = cluster;
@@ -175,7 +184,8 @@ export class RemoteImages {
       remote.target === last?.remote?.target && remote.recipient === last.remote.recipient;
     const keys = this.#keysIn(sources);
     const hasKeys = keys <= Math.max(last?.content.keys ?? 0, this.#reportedKeys.get(id) ?? 0);
-    // The custody report counts an image from before `keeperSince` as one without a quorum.
+    // Fetch a new image after the owner declares a holder of the unlock code (`keeperSince`), because the
+    // custody report treats older images as not protected by the quorum of administrators.
     const isRecent = (last?.created ?? 0) >= (cluster.quorum?.keeperSince ?? 0);
     const isCurrent =
       last !== undefined && isRecent && hasChanges(last, changes) && hasKeys && sources.some(hasSameTarget);
@@ -212,12 +222,12 @@ export class RemoteImages {
       );
   }
 
-  /** Returns the number of keys that all of these HSMs had at their last reports. */
+  /** Returns the lowest number of keys that any of these HSMs has last reported. */
   #keysIn(sources: readonly Source[]): number {
     return Math.min(...sources.map(({ hsmId }) => this.#parts.host.status(hsmId)?.keys ?? 0));
   }
 
-  /** Returns the active HSMs whose hosts have a backup target. */
+  /** Returns the active HSMs whose hosts are configured to send images. */
   #sourcesOf(cluster: ClusterRecord): readonly Source[] {
     const { host } = this.#parts;
     return cluster.hsms.flatMap((hsm) => {
@@ -277,6 +287,7 @@ export class RemoteImages {
   }
 }
 
+/** An HSM from which an image can be fetched. */
 interface Source {
   readonly hsmId: string;
   readonly remote: NonNullable<ClusterImage['remote']>;

@@ -5,8 +5,8 @@
  * The backup repository can lack a current image: a new repository starts empty, a reused one is out of date,
  * and copies in a bucket cannot be read after the seal is rotated. If the cluster's machine is lost or locked
  * at that time, it cannot resend the image, so the next recovery point uses the spare. An image that is not
- * encrypted under a recovery key gets no spare, because the unlock code and a copy of the server's disk would
- * then be enough to read it.
+ * encrypted under a recovery key (a key that the machine's owner keeps) gets no spare, because the code that
+ * unlocks the HSMs and a copy of the server's disk would then be enough to read it.
  */
 import { hash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
@@ -19,8 +19,8 @@ import type { ClusterImage, ImageWithBytes, StoredImage } from './image.ts';
 
 const MAGIC = 'lockholm-hsm-spare-image-v1 ';
 /**
- * The delay before a failed update is retried. Every host report requests an update, and a failed one may
- * have read a whole image.
+ * The delay before a failed update is retried. Every status report of an HSM host requests an update, and a
+ * failed update may have read a whole image.
  */
 const RETRY_MS = 60_000;
 
@@ -67,9 +67,9 @@ export class SpareImages {
   }
 
   /**
-   * Makes `image` the cluster's spare, or removes the spare if that is undefined. `load` returns the bytes of
-   * an image. It never rejects: after a failure the earlier spare stays, and a call a minute later tries
-   * again.
+   * Makes `image` the cluster's spare, or removes the spare if `image` is undefined. `load` returns the bytes
+   * of an image. This method never rejects: after a failure the earlier spare stays, and a call a minute
+   * later tries again.
    */
   async update(
     clusterId: string,
@@ -95,7 +95,8 @@ export class SpareImages {
     const last = this.#attempts.get(clusterId);
     if (last?.backupId === backupId && performance.now() < last.at + RETRY_MS) return;
     this.#attempts.set(clusterId, { backupId, at: performance.now() });
-    // A tenant's machine chooses the size, so a spare leaves most of the free space to other accounts.
+    // A tenant's machine chooses the size, so skip a spare that would take more than a small share of the
+    // free disk space.
     if (content.size * SHARE_RATIO > spaceForContent(freeSpace(dirname(this.#folder))).bytes) return;
     const bytes = await load(stored);
     if (bytes === undefined || hash('sha256', bytes) !== content.sha256) return;

@@ -34,7 +34,10 @@ const ADVICE =
 export class MachineConnections {
   readonly #parts: Parts;
   readonly #loads = new TaskQueue();
-  /** Keyed by row id. If anything in `terms` changes, the client is replaced. */
+  /**
+   * Keyed by row id. `terms` has the machine's address and zones, and whether it is allowed. If any of these
+   * changes, the client is replaced.
+   */
   readonly #known = new Map<string, { readonly terms: unknown; readonly client: HostClient }>();
   /** The allow-list of the last complete load. Undefined if a load has failed since. */
   #applied: readonly string[] | undefined;
@@ -59,13 +62,15 @@ export class MachineConnections {
       const { rows, live, log, hsmHost } = this.#parts;
       const allowList = live.current.hsmAllowList;
       try {
+        // The machines to disconnect. Each machine that is still in use is removed from this set below.
         const gone = new Set(this.#known.keys().filter((id) => id.startsWith(prefix)));
         let isComplete = true;
         for await (const { id, value } of scanAllPastDamage(rows, tenantMachineTable, prefix)) {
           // A machine whose row is damaged may have been marked as lost, so it is not used until the repair.
           isComplete &&= value !== undefined;
           if (value === undefined) continue;
-          // A removed machine can be added again.
+          // `givenUp` means marked as lost. Clear an earlier mark, because a machine can be removed and added
+          // again.
           if (value.givenUp === undefined) hsmHost.givenUp.delete(value.id);
           else hsmHost.givenUp.add(value.id);
           if (value.givenUp !== undefined) continue;
@@ -73,6 +78,7 @@ export class MachineConnections {
           this.#put(id, value, isAllowedAddress(value.host, allowList));
         }
         for (const id of gone) this.#remove(id);
+        // The operator's hosts that were marked as lost are recorded as settings.
         for await (const { id } of scanAllPastDamage(rows, settingTable, LOST_HOSTS))
           hsmHost.givenUp.add(id.slice(LOST_HOSTS.length));
         if (!isComplete) this.#applied = undefined;
@@ -96,8 +102,8 @@ export class MachineConnections {
       readKey: () => retryConflicts(() => this.#prepareConnection(rowId)),
       warn: (event: string, facts: object) => this.#parts.log.warn(event, { ...facts, account }),
     };
-    // A forbidden machine stays registered, or the account's next HSM would silently go to a machine of the
-    // operator.
+    // A machine outside the allow-list gets a client that never connects. Without a client, the account's
+    // next HSM would silently go to a machine of the operator.
     const client = isAllowed
       ? remoteHsmClient(remote, use)
       : new HostClient({ ...use, machine: host, requestPair: () => undefined });
@@ -113,8 +119,8 @@ export class MachineConnections {
   }
 
   /**
-   * Returns the machine's pre-shared key. If the machine has this node's own address, that is recorded first,
-   * because no other node can detect it.
+   * Returns the machine's pre-shared key. If the machine has this node's own address, that fact is first
+   * recorded for the custody report, because no other node can detect it.
    */
   async #prepareConnection(id: string): Promise<Buffer> {
     const { rows, engine, hsmHost } = this.#parts;

@@ -25,8 +25,8 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
   readOnly: false,
   audit: ['MachineId', 'Provider', 'Laws'],
   async run({ MachineId: id, Provider: name, Laws = [] }, call, _, { rows }) {
-    // A declaration can make the custody report look safer, and a role session may belong to an external
-    // principal.
+    // Refuse role sessions. A declaration can make the custody report look safer, and a role session may
+    // belong to an external principal.
     if (call.caller.type !== 'Root' && call.caller.type !== 'IAMUser')
       throw accessDenied(
         'Only a user of the account, or its root, can declare whose an HSM machine is. A role session, such as an SSO profile, cannot: use a profile with the access key of an IAM user.',
@@ -68,6 +68,10 @@ function jurisdictionOf(text: string) {
 
 const isOwn = ({ name }: MachineProvider): boolean => name === OWN_HARDWARE;
 
+/**
+ * Returns the earlier declarations that stay on record after a new one, each with the time at which it ended.
+ * At the same address, a declaration of the same provider or of the account's own hardware is dropped.
+ */
 function formerProviders(before: readonly MachineProvider[], { name, host, time }: MachineProvider) {
   const kept = before.filter((each) => each.host !== host || (each.name !== name && !isOwn(each)));
   const dropped = kept.filter(isOwn).slice(0, -MAX_OWN_ADDRESSES);

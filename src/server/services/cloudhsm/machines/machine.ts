@@ -25,18 +25,18 @@ export interface TenantMachine {
    */
   readonly zones: readonly string[];
   /**
-   * The ARN of the caller that added it and gave all its addresses since, and the time in milliseconds since
-   * the epoch.
+   * The ARN of the caller that added the machine. If another caller changes its address, that counts as a new
+   * addition. `added` is the time of the addition, in milliseconds since the epoch.
    */
   readonly addedBy: string;
   readonly added: number;
-  /** Whether it has had an address of a node, or of a host in the configuration. */
+  /** Whether the machine has ever had the address of one of the server's nodes, or of an operator's host. */
   readonly wasOnServer: boolean;
   /**
    * The hosting providers that the account has declared, oldest first. Absent until the first declaration.
    */
   readonly providers?: readonly MachineProvider[];
-  /** Its pre-shared key as a token, in base64. */
+  /** The machine's TLS pre-shared key, encrypted by an engine, in base64. */
   readonly token: string;
   /**
    * When the account marked the machine as lost. The row is kept, so that the machine is refused and the
@@ -46,16 +46,20 @@ export interface TenantMachine {
 }
 
 /**
- * The id prefix, before a machine id, of the rows in the table `setting` that mark an operator's host as
- * lost.
+ * An operator's host is marked as lost by a row in the table `setting`. The row's id is this prefix followed
+ * by the machine id.
  */
 export const LOST_HOSTS = 'hsm-host-given-up/';
-/** `time` is in milliseconds since the epoch. Rows of 0.4.0 lack it. */
+/**
+ * `time` is when the host was marked as lost, in milliseconds since the epoch. Rows that release 0.4.0 wrote
+ * lack it.
+ */
 export const lostHostTable = settingTable.as<{ readonly time?: number }>();
 
 export interface MachineProvider {
   /** A company's name, or `OWN_HARDWARE` (custody/jurisdictions.ts) if the account owns the machine. */
   readonly name: string;
+  /** The jurisdictions that the provider is subject to. */
   readonly laws: readonly Law[];
   /**
    * The address to which the declaration applies. At another address, the machine may have another provider.
@@ -94,10 +98,12 @@ export const tenantMachineTable = defineTable<TenantMachine>({
     renewal: { byOwner: 'The tenant’s machine generates it, and registers a new one.' },
   },
   backup: 'sync',
+  // Access or the custody report depends on these rows, so the audit log tracks their state.
   isDeciding: true,
   onReset: 'keep',
   token: { binding: ({ value }) => bindingOf(value) },
   files: 'none',
+  // Each row counts towards its account's storage limit.
   charges: toAccountOfId,
 });
 
@@ -105,7 +111,9 @@ export const tenantMachineTable = defineTable<TenantMachine>({
 export const isTenantMachine = (id: string | undefined): boolean =>
   id?.startsWith(TENANT_MACHINE_PREFIX) === true;
 
-/** Returns whether the text is an IP address in canonical form. An IPv4-mapped IPv6 address is not. */
+/**
+ * Returns whether the text is an IP address in canonical form. An IPv4-mapped IPv6 address is not canonical.
+ */
 export const isCanonicalAddress = (address: string): boolean =>
   isIP(address) === 4 ||
   (isIP(address) === 6 &&

@@ -1,6 +1,7 @@
 /**
  * The operations with which a tenant manages its own HSM machines: AddHsmMachine, ListHsmMachines,
- * GiveUpHsmMachine and RemoveHsmMachine. They belong to the `lockholm` service.
+ * GiveUpHsmMachine and RemoveHsmMachine. They belong to the `lockholm` service. In names, "give up" means to
+ * mark as permanently lost.
  */
 
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
@@ -45,7 +46,7 @@ const conflict = (message: string) => new ServiceError('ConflictException', mess
 const listMachines = (rows: Rows, account: string) =>
   Array.fromAsync(scanAll(rows, tenantMachineTable, `${account}/`));
 
-/** Adds a machine, or updates the address, key and zones of the one with this `HostId`. */
+/** Adds a machine, or updates the address, key and zones of the machine with this `HostId`. */
 export const addHsmMachine = operation('AddHsmMachine', {
   on: noResource,
   accepts: 'all',
@@ -58,8 +59,8 @@ export const addHsmMachine = operation('AddHsmMachine', {
     { rows, engine, cloudHsm },
   ) {
     const { account, caller } = call;
-    // The custody report attributes the machine to the account, but a role session may belong to an external
-    // principal.
+    // Refuse role sessions. The custody report attributes the machine to the account, but a role session may
+    // belong to an external principal.
     if (caller.type !== 'Root' && caller.type !== 'IAMUser')
       throw accessDenied(
         'Only a user of the account, or its root, can add an HSM machine. A role session, such as an SSO profile, cannot: use a profile with the access key of an IAM user.',
@@ -74,7 +75,8 @@ export const addHsmMachine = operation('AddHsmMachine', {
     const id = tenantMachineId(account, HostId);
     const rowId = `${account}/${id}`;
     const limitId = `${account}/machines`;
-    // Read this row before the machines, so that a commit between the two reads causes a conflict.
+    // Every addition writes this row, so that concurrent additions conflict. Read it before the machines, so
+    // that a commit between the two reads is detected too.
     const limit = await rows.get(hsmLimitTable, limitId);
     const all = await listMachines(rows, account);
     const stored = all.find((each) => each.id === rowId);
@@ -90,7 +92,8 @@ export const addHsmMachine = operation('AddHsmMachine', {
     const binding = encodeBinding(bindingOf({ account, id }));
     const { token } = await engine.call('sealStoreCredential', { binding, password: Key });
     const machine: TenantMachine = {
-      // A move by another caller is a new addition, so that the report names who gave the address.
+      // A change of address by another caller counts as a new addition, so that the custody report names who
+      // gave the address.
       ...(stored && (stored.value.host === host || stored.value.addedBy === caller.arn)
         ? stored.value
         : { account, id, addedBy: caller.arn, added: call.time }),
@@ -193,7 +196,7 @@ export const giveUpHsmMachine = operation('GiveUpHsmMachine', {
         throw conflict(
           `The machine has ${hsm.id} of ${clusterId} in ${region}. Mark its HSMs as lost first.`,
         );
-      // An HSM that was deleted earlier would be erased if the machine came back.
+      // Also mark deleted HSMs that await erasure, or they would be erased if the machine came back.
       if (lost?.some(isThere)) changes.push(markHsmsLost(cluster, isThere, call.time, cloudHsm));
     }
     await call.commit(joinChanges(changes));
@@ -214,13 +217,15 @@ export const removeHsmMachine = operation('RemoveHsmMachine', {
     const stored = await requireMachine(rows, call.account, id);
     const isConnected = machines.clientOf(stored.id)?.machineId !== undefined;
     for await (const { value } of scanAll(rows, clusterTable, `${call.account}/`)) {
-      // On a machine that is lost, a deletion may never end.
+      // If the machine is unreachable, ignore HSMs that are being deleted, because their deletion may never
+      // end.
       const hsm = (isConnected ? value.hsms : membersOf(value)).find(({ machine }) => machine === id);
       if (hsm !== undefined)
         throw conflict(
           `The machine has ${hsm.id} of ${value.id} in ${value.region}. Delete its HSMs first. If it is permanently lost: lockholm machine mark-lost ${id}`,
         );
     }
+    // Also delete the record, if any, that this machine has seen a commit which the database lacked.
     const ahead = await rows.get(settingTable, hostAheadRow(id));
     await call.commit(
       joinChanges(tenantMachineTable.delete(stored), ahead ? settingTable.delete(ahead) : {}),

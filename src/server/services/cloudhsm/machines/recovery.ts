@@ -1,6 +1,6 @@
 /**
  * The operations of the `lockholm` service with which a tenant checks the backup of its HSMs, and replaces
- * lost ones.
+ * lost HSMs. An "image" is the snapshot of a cluster that is stored in the server's own backup.
  */
 
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
@@ -28,6 +28,7 @@ import { isTenantMachine } from './machine.ts';
 import type { MachineParts } from './operations.ts';
 
 const operation = operationsOf<typeof model, MachineParts>();
+/** The most bytes of an image that one GetHsmImage call returns. */
 const PAGE = 4 * 1024 * 1024;
 
 /**
@@ -58,8 +59,8 @@ export const giveUpHsm = operation('GiveUpHsm', {
       throw resourceNotFound(`The cluster has no HSM ${HsmId}.`);
     }
     const isReachable = machineProblem(cluster, hsm, parts.host) === undefined;
-    // A tenant's machine can answer and still never finish a deletion. On a shared one, the process would
-    // stay behind.
+    // A tenant's machine can answer and still never finish a deletion, so such an HSM may be marked as lost.
+    // That is not allowed on an operator's machine, where the HSM's process would be left running.
     const isStuck = hsm.state === 'DELETE_IN_PROGRESS' && isTenantMachine(hsm.machine);
     if (isReachable && !Erase && !isStuck)
       throw invalidRequest(
@@ -105,12 +106,13 @@ export const describeKeyBackup = operation('DescribeKeyBackup', {
 });
 
 /**
- * Returns a page of the cluster's newest image (its snapshot in the server's backup).
+ * Returns a page of the cluster's newest image.
  *
- * An image and the unlock code together reveal even non-extractable keys, which a tenant cannot otherwise get
- * from HSMs on the operator's machines. So the whole image is returned only if it is encrypted under a
- * recovery key, whose holder already had the HSMs' files. For any other image, the caller gets only the
- * header, which is not secret: an HSM that restores the image shows it to anyone.
+ * An image and the code that unlocks the HSMs together reveal even non-extractable keys, which a tenant
+ * cannot otherwise get from HSMs on the operator's machines. So the whole image is returned only if it is
+ * encrypted under a recovery key, which is kept by the owner of the HSMs' machine, who already had their
+ * files. For any other image, the caller gets only the header, which is not secret: an HSM that restores the
+ * image shows it to anyone.
  */
 export const getHsmImage = operation('GetHsmImage', {
   on: onCluster('cloudhsm:DescribeBackups'),
@@ -218,7 +220,7 @@ async function adoptImage(
 
 async function sendImage(image: StoredImage, location: Location, { host, images }: CloudHsm): Promise<void> {
   // With the unlock code, the image reveals non-extractable keys. So a tenant's machine must not receive an
-  // image from the operator's machines, whatever backup target it claims.
+  // image from the operator's machines, even if it claims to be set up with `--backup-to-server`.
   if (isTenantMachine(location.machine) && !isTenantMachine(image.remote?.machine))
     throw invalidRequest(
       "An image from the operator's machines is restored only on the operator's machines.",

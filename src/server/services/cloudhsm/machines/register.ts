@@ -1,6 +1,7 @@
 /**
- * Lists the machines that run or have run HSMs, for the server's machine register
- * (platform/machines/register.ts).
+ * Lists the machines that run or have run HSMs, for the server's machine register, its list of all present
+ * and former machines (platform/machines/register.ts). In an entry, `admitted` is when the machine was
+ * enrolled, and `end` says whether it was removed or marked as lost (`given-up`).
  */
 
 import type { Rows } from '../../../platform/database/rows-contract.ts';
@@ -77,6 +78,7 @@ export async function registeredTenantMachines(rows: Rows): Promise<readonly Reg
 const readClusterMachines = async (rows: Rows): Promise<readonly RegisteredHsmMachine[]> =>
   machinesOfClusters(await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value));
 
+/** Appends `latest` to `names`, without duplicates. */
 const withLatest = (names: readonly string[], latest: readonly string[]): readonly string[] => [
   ...names.filter((name) => !latest.includes(name)),
   ...latest,

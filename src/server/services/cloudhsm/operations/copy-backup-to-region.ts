@@ -16,9 +16,10 @@ import { backupArn, newId } from '../ids.ts';
 import { backupResource } from '../resources.ts';
 import { requireNoReservedTags, requireValidTags } from '../tags.ts';
 
-/** The most backup copies in one account. Copies never expire, and each can take 64 MiB on every host. */
+/** The most backup copies in one account. Copies never expire, and each can take 64 MiB on every HSM host. */
 const MAX_COPIES = 100;
 
+/** The source backup, and the Region, id and tags of its copy. */
 interface Copy {
   readonly source: StoredBackup;
   readonly region: Region;

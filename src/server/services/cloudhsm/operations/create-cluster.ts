@@ -98,9 +98,11 @@ function newCluster(
     created: call.time,
     hsmType: HsmType,
     mode: modeOf(input, source?.mode),
+    // The unlock mode. The default, `attended`, is manual unlock.
     start: start ?? source?.start ?? 'attended',
     subnets: zonesOf(call, input.SubnetIds),
     retentionDays: retentionDays(input.BackupRetentionPolicy),
+    // Clusters that are restored from a backup keep the id of the original cluster as their family.
     family: source?.family ?? id,
     ...(source !== undefined && { sourceBackupId: source.id, initialization: source.initialization }),
     ...(source !== undefined && source.account !== call.account && { sourceAccount: source.account }),

@@ -1,7 +1,7 @@
 /**
  * The CreateHsm operation, and `addHsm`, which it shares with RestoreHsm. The call chooses the new HSM's
- * machine, address and source of keys, and commits them to the cluster's row. The reconciler then starts the
- * HSM.
+ * machine, address and source of keys, and commits them to the cluster's row. A background task, the
+ * reconciler, then starts the HSM.
  */
 
 import type { CreateHsmRequest, Hsm } from '../../../../base/aws/shapes/cloudhsmv2.ts';
@@ -110,7 +110,7 @@ async function bootstrapOf(
       `The cluster ${id} is in state ${state}: it has one HSM until it is initialized and activated (lockholm hsm ` +
         'cluster activate).',
     );
-  // A zeroized HSM has no keys, and no administrator can log in to approve another one.
+  // Ignore zeroized (erased) HSMs. They have no keys, and no administrator can log in to approve a new HSM.
   const whole = hsms.filter((hsm) => host.state(hsm.id) !== 'zeroized');
   if (whole.some((hsm) => hsm.state === 'ACTIVE')) return { beginning: 'join' };
   if (whole.length > 0)
@@ -118,8 +118,9 @@ async function bootstrapOf(
       `The cluster ${id} has an HSM that is being made or deleted: wait until that is done.`,
     );
   const newest = await backups.newestReady(cluster, id);
-  // An HSM that was marked as lost or erased made no last backup, and restoring an earlier backup would
-  // overwrite the newer image in the server's backup.
+  // Refuse if the cluster's image (its snapshot in the server's own backup) is newer than its newest CloudHSM
+  // backup, because restoring that backup would overwrite the image. This happens if an HSM was marked as
+  // lost or erased, and so made no last backup.
   const image = images.newestOf(id);
   const content = newest?.value.content;
   const isAhead =

@@ -60,8 +60,8 @@ function requireDeletable(
   hsm: HsmRecord,
   { host }: CloudHsm,
 ): 'needs-backup' | 'is-saved' {
-  // Every key is stored on all members before it is acknowledged, so any usable one has the keys of a lost
-  // one.
+  // Every key is stored on all HSMs before it is acknowledged, so any usable HSM has the keys of an
+  // unreachable HSM.
   const isServed = hasUsableHsm(cluster, host);
   const problem = isServed ? undefined : machineProblem(cluster, hsm, host);
   if (problem !== undefined) throw invalidRequest(`${problem.replace(/\.?$/, '.')} ${markLostAdvice(hsm)}`);
@@ -70,6 +70,7 @@ function requireDeletable(
   if (isServed) return 'needs-backup';
   const state = host.state(hsm.id);
   const status = host.status(hsm.id);
+  // True if a backup already has all changes that the HSM has made to its users and keys.
   const nothingNew = status !== undefined && status.saved > 0 && status.saved >= status.changes;
   if (state === 'zeroized' || nothingNew) return 'is-saved';
   throw invalidRequest(

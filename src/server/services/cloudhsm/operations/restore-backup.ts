@@ -6,7 +6,7 @@ import { describeBackup } from '../cluster/describe.ts';
 import { invalidRequest } from '../errors.ts';
 import { backupResource } from '../resources.ts';
 
-/** CloudHSM API reference, "RestoreBackup". Undoes DeleteBackup, and removes its timer. */
+/** CloudHSM API reference, "RestoreBackup". Undoes DeleteBackup, and cancels the scheduled destruction. */
 export const restoreBackup = operation('RestoreBackup', {
   on: existing(backupResource, 'BackupId'),
   accepts: 'all',

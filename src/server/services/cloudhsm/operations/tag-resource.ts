@@ -21,6 +21,7 @@ export const tagResource = operation('TagResource', {
   async run({ TagList }, call, resource, { reconcile }) {
     requireValidTags(TagList);
     const isCluster = resource.kind === 'cluster';
+    // Of the reserved `lockholm:` tags, only these two can be changed after a cluster is created.
     const changeable = isCluster ? [SECRETS_TAG, CLIENT_NETWORKS_TAG] : [];
     requireNoReservedTags(TagList.map(({ Key }) => Key).filter((key) => !changeable.includes(key)));
     requireValidNetworks(TagList);
@@ -33,6 +34,7 @@ export const tagResource = operation('TagResource', {
           })
         : putTags(resource, tags),
     );
+    // Pass a change of the allowed client networks on to the running HSMs.
     if (isCluster) reconcile(resource.stored.id);
     return {};
   },

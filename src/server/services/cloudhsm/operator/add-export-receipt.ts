@@ -27,7 +27,7 @@ export interface ReceiptParts {
   readonly clusters: Pick<Clusters, 'everywhere'>;
 }
 
-/** Bytes. The largest receipt contains two certificates and a statement. */
+/** The maximum size in bytes. The largest receipt contains two certificates and a signed statement. */
 const MAX_RECEIPT = 64 * 1024;
 
 const output = structure({
@@ -36,9 +36,10 @@ const output = structure({
   HsmId: text,
   User: text,
   Time: text,
+  /** The identifier that all copies of the key's material share. */
   Lineage: text,
   Mechanism: text,
-  /** SHA-256, hexadecimal. */
+  /** SHA-256 of the wrapped key, hexadecimal. */
   Wrapped: text,
   /** SHA-256 of the public key (SPKI, DER), hexadecimal. */
   WrappingKey: text,

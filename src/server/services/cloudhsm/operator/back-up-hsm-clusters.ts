@@ -9,7 +9,10 @@ const output = structure({
   HsmClusters: listOf(savedClusterShape),
 });
 
-/** Backs up the keys of HSM clusters. The backups stay in the data folder. */
+/**
+ * The operator's BackUpHsmClusters operation, which backs up the keys of HSM clusters. The backups stay in
+ * the data folder.
+ */
 export const backUpHsmClusters = (clusters: ClusterBackups) =>
   operatorOperation({
     name: 'BackUpHsmClusters',

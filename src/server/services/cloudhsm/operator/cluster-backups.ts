@@ -44,6 +44,7 @@ export interface SavedCluster extends AccountRegion {
   readonly firstMissingKeys: readonly string[];
 }
 
+/** The result of backing up clusters. */
 export interface MadeBackups {
   /** All backups that are ready, newest first. */
   readonly backups: readonly BackupRecord[];
@@ -62,6 +63,7 @@ export interface MakeOptions {
   readonly only?: string;
 }
 
+/** The time and content of a backup or an image. */
 type Saved = Pick<BackupRecord, 'created' | 'content'>;
 
 /** Limits the key ids in the result of a backup. */

@@ -35,6 +35,7 @@ import { newId } from '../ids.ts';
 import type { ClusterImage, ImageRepository } from '../images/image.ts';
 import { SpareImages } from '../images/spare-images.ts';
 
+/** A cluster whose image is out of date, and the reason. */
 export interface StaleCluster {
   readonly clusterId: string;
   readonly account: string;
@@ -59,7 +60,7 @@ export class ClusterImages {
   readonly #scratch: string;
   readonly #queue = new TaskQueue();
 
-  /** `home` is the folder of the HSMs' own files. */
+  /** `data` is the server's data folder, and `home` is the folder of the HSMs' own files. */
   constructor(parts: CloudHsm, data: string, home = data) {
     this.#parts = parts;
     this.#data = data;
@@ -75,9 +76,9 @@ export class ClusterImages {
   }
 
   /**
-   * Returns the newest image of each cluster on other machines, without waiting for any. A cluster keeps its
-   * image while it has no HSM, because that may be the only copy of its keys. `save` must copy the bytes of a
-   * new image.
+   * Returns the newest image of each cluster on other machines, without waiting for any machine. A cluster
+   * keeps its image while it has no HSM, because that may be the only copy of its keys. `save` must copy the
+   * bytes of a new image.
    */
   async takeRemote<Saved extends ClusterImage>(
     known: readonly Saved[],
@@ -97,7 +98,8 @@ export class ClusterImages {
   /**
    * Returns an image of each local cluster, and the clusters whose image is out of date.
    *
-   * @param known The images of the previous recovery point. One is reused if its cluster is locked, or if the
+   * @param known The images of the previous recovery point. An image is reused if its cluster is locked, or
+   * if the
    *   cluster is unchanged and `renew` is false.
    * @param save Must copy the file of a new image.
    * @param isStrict Whether a cluster that cannot be queried counts as out of date.
@@ -150,7 +152,8 @@ export class ClusterImages {
     const lost: string[] = [];
     for await (const cluster of scanAllPastDamage(this.#parts.rows, clusterTable, '')) {
       const { id } = cluster;
-      // The plan of an earlier restore names files that this one may lack.
+      // A cluster whose row is damaged gets a stored plan, which is applied after the row's repair. Remove
+      // any plan of an earlier restore, because it names files that this restore may lack.
       const replace = async (plan?: RestorePlan) => replacePlan(id, await findPlan(this.#parts, id), plan);
       if (!keepsData)
         changes.push(await replace(isDamaged(cluster) ? await this.#plan(id, images) : undefined));

@@ -27,6 +27,7 @@ export const markHsmHostLost = (parts: Parts) =>
     ),
     output: structure({ Effects: listOf(text) }),
     readOnly: false,
+    // If multi-party approval is on, the approvers see this description. A dry run needs no approval.
     approval: {
       isExempt: ({ DryRun }) => DryRun === true,
       async describe({ Host }) {
@@ -39,6 +40,7 @@ export const markHsmHostLost = (parts: Parts) =>
       const { machines, clusters, isThere, accounts, effects } = await findLoss(Host, parts);
       if (DryRun) return { Effects: effects };
       call.record.resources.push(...accounts.map(rootArn));
+      // The machines that are not yet marked as lost.
       const refusals = machines.filter((id) => !parts.host.givenUp.has(id));
       await call.commit(
         joinChanges(

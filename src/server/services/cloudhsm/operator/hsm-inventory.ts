@@ -11,9 +11,15 @@ export const deviceStates = ['usable', 'unusable', 'unknown'] as const;
 export interface HsmInventory {
   /** `state` is `unknown` while the HSM does not run. */
   readonly hsms: readonly { readonly id: string; readonly state: string; readonly isFaulty: boolean }[];
-  /** One for each cluster with a hardware HSM. `state` is `unknown` while none of its HSMs is active. */
+  /**
+   * One entry for each cluster that keeps its keys in a hardware HSM (a device). `state` is `unknown` while
+   * none of the cluster's HSMs is active.
+   */
   readonly devices: readonly { readonly id: string; readonly state: (typeof deviceStates)[number] }[];
-  /** The active clusters on other machines whose new keys reach no backup, although the server has one. */
+  /**
+   * The active clusters on other machines whose new keys reach no backup, although the server has a backup
+   * repository.
+   */
   readonly notBackedUp: readonly string[];
   /**
    * The active clusters. `expires` is when the cluster's or its CA's certificate expires, in ms since the
@@ -40,7 +46,7 @@ export async function hsmInventory({ clusters, host, images }: CloudHsm): Promis
       .map((cluster) => ({ id: `${cluster.device} of ${cluster.id}`, state: deviceState(cluster, host) })),
     notBackedUp: all
       .filter(({ state, elsewhere, device }) => state === 'ACTIVE' && elsewhere && !device)
-      // The keys of HSMs that were marked as lost are still to be restored.
+      // Include clusters that have only lost HSMs, because their keys still need to be restored.
       .filter(({ hsms, lost = [] }) => hsms.length + lost.length > 0)
       .filter((cluster) => images.repository !== undefined && images.whyNotBackedUp(cluster) !== undefined)
       .map(({ id }) => id),

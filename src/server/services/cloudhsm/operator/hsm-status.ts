@@ -24,7 +24,7 @@ const hsm = structure(
   {
     HsmId: text,
     Address: text,
-    /** As the HSM reports it; `unknown` while it does not run. */
+    /** The state that the HSM reports, or `unknown` while it does not run. */
     State: text,
     ...advice,
   },
@@ -33,9 +33,9 @@ const hsm = structure(
 const cluster = structure(
   {
     ...savedClusterMembers,
-    /** As DescribeClusters shows it. */
+    /** The state that DescribeClusters shows. */
     State: text,
-    /** `attended` or `unattended`. */
+    /** How the HSMs are unlocked: manually (`attended`) or automatically (`unattended`). */
     Start: text,
     /**
      * When the certificate of the cluster or of its CA expires (ISO 8601). Absent until the cluster is

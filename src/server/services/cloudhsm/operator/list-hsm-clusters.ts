@@ -24,8 +24,12 @@ const cluster = structure(
     AccountId: text,
     Region: text,
     State: text,
+    /** How the HSMs are unlocked: manually (`attended`) or automatically (`unattended`). */
     Start: text,
-    /** SHA-256 of the key in its certificate, hexadecimal; absent before the cluster is initialized. */
+    /**
+     * SHA-256 of the key in the cluster's original certificate, hexadecimal; absent before the cluster is
+     * initialized.
+     */
     FirstKey: text,
     Hsms: listOf(hsm),
   },

@@ -8,8 +8,9 @@ import type { Clusters } from '../clusters.ts';
 import { recordSecretsTag } from '../saved-secrets.ts';
 
 /**
- * Records for the custody report that a cluster's unlock code was saved on the server's machine. It leaves
- * the tags unchanged, because they belong to the tenant and its policies may depend on them.
+ * Records for the custody report that a cluster's unlock code (the secret that unlocks its HSMs) was saved on
+ * the server's machine. The effect is that of setting the tag `lockholm:secrets-on` to `server`, but the tags
+ * stay unchanged, because they belong to the tenant and its policies may depend on them.
  */
 export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>) =>
   operatorOperation({

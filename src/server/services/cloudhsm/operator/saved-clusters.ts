@@ -1,4 +1,7 @@
-/** The backup state of HSM clusters, as it appears in backup descriptions and in the status. */
+/**
+ * The backup state of HSM clusters, as the operator API returns it in descriptions of backups and for
+ * `lockholm status`.
+ */
 
 import {
   count,
@@ -15,18 +18,18 @@ export const savedClusterMembers = {
   ClusterId: text,
   AccountId: text,
   Region: text,
-  /** Its newest backup; absent if it has none. */
+  /** The cluster's newest backup. Absent if it has no backup. */
   HsmBackupId: text,
   HsmBackupCreated: text,
   /** Whether its HSMs and their backups are on a remote machine. */
   Elsewhere: flag,
   /** Why the server's backup does not get the keys from that machine, and what to do. */
   NotSent: text,
-  /** The hardware HSM that holds its keys. Backups have only their labels. */
+  /** The hardware HSM that holds its keys. Backups have only the labels of those keys. */
   Device: text,
   /** Why the cluster cannot be backed up, and what to do. */
   Problem: text,
-  /** Whether users or keys in its HSMs have changed since the backup. Also true if an HSM cannot be asked. */
+  /** Whether users or keys in its HSMs have changed since the backup. Also true if an HSM is unreachable. */
   Changed: flag,
   /**
    * The number and ids of KMS keys whose material is not backed up. A server backup records at most 100 ids.

@@ -36,10 +36,10 @@ export async function allocateAddress(
   { rows, network, clusters }: CloudHsm,
 ): Promise<AllocatedAddress> {
   const isRemote = machine !== undefined;
+  // `added` is set for a machine that a tenant has added. Its HSMs get the ports after that of its HSM host.
   const portAt = (index: number) =>
     added ? `:${added.port + 1 + index}/${added.id}` : `:${network.port + index}`;
-  // An HSM that was marked as lost while its machine was unreachable may still run there, and listen on its
-  // port.
+  // Do not reuse the port of an HSM that was marked as lost, because that HSM may still run and listen on it.
   const abandoned = new Set<string>();
   for await (const { value } of isRemote ? clusters.intact() : [])
     for (const hsm of value.lost ?? [])
@@ -68,8 +68,8 @@ const isElsewhere = ({ address }: HsmRecord): boolean => address.startsWith(':')
 const portOf = ({ address }: HsmRecord): number => Number.parseInt(address.slice(1), 10);
 
 /**
- * Returns the name of the HSM's machine. If its host is disconnected, the last recorded name is used, because
- * the HSM itself may still be reachable.
+ * Returns the name of the HSM's machine. If the HSM host on that machine is disconnected, the last recorded
+ * name is used, because the HSM itself may still be reachable.
  */
 function machineName(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
   const location = locationOf(cluster, hsm);

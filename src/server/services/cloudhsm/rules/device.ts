@@ -15,7 +15,8 @@ const findDevice = (name: string, account: string, parts: CloudHsm) =>
 
 /**
  * Returns the hardware HSM of a new cluster: that of its backup, or the one that its tags name. Throws if the
- * account may not use it. A host on another machine checks this itself, when the PIN is entered.
+ * account may not use it. An HSM host on another machine checks this itself, when the hardware HSM's PIN is
+ * entered.
  */
 export function chosenDevice(
   tags: readonly Tag[],
@@ -38,8 +39,8 @@ export function chosenDevice(
 }
 
 /**
- * Returns the hardware HSM's part of a `run` request. A remote machine looks the name up in its own
- * configuration.
+ * Returns the hardware HSM's part of the request that asks an HSM host to run an HSM. A remote machine looks
+ * the name up in its own configuration.
  */
 export function deviceRequest(
   { device: name, account, elsewhere }: ClusterRecord,

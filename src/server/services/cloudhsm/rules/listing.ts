@@ -41,6 +41,7 @@ export function pageOf<T>(
   return { items: page.items, next: page.next === undefined ? {} : { NextToken: page.next } };
 }
 
+/** The last item of the previous page: its key, and its position in the list, counted from 1. */
 interface Last {
   readonly key: string;
   readonly position: number;

@@ -1,6 +1,8 @@
 /**
  * Chooses the machine for a new HSM, and explains why an existing HSM's machine is unreachable. The machine
- * is chosen by account and availability zone, and an HSM never moves to another machine.
+ * is chosen by account and availability zone, and an HSM never moves to another machine. A "host" is the
+ * process that runs the HSMs of one machine. In a `HostClient`, `machine` is the machine's name (undefined
+ * for the server's own), and `machineId` is known only while the host is connected.
  */
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import type { HostClient } from '../../../../keys/hsm-host/client.ts';
@@ -78,7 +80,8 @@ export interface Placement {
   readonly machine: string | undefined;
   readonly host: HostClient;
   /**
-   * Rewrites the row of a tenant's machine, so that its concurrent removal conflicts whichever commits first.
+   * Rewrites the row of a tenant's machine, so that this commit conflicts with a concurrent removal of the
+   * machine.
    */
   readonly change: RowsChange;
 }
@@ -95,11 +98,13 @@ export async function placeHsm(
   since: number,
 ): Promise<Placement> {
   const { elsewhere: _first, machines: _machines, machineNames: _names, ...unplaced } = cluster;
+  // `elsewhere` is the id of the remote machine that got the cluster's first HSM. A new first HSM starts
+  // afresh.
   const known: ClusterRecord = isFirst ? unplaced : cluster;
   const isLocal = !isFirst && cluster.elsewhere === undefined;
   const host = isLocal ? hosts.local : hosts.forZone(cluster.account, zone);
-  // A cluster is either on the server's machine or on others, because only the former is in backups of the
-  // server.
+  // A cluster cannot mix the server's machine with remote machines, because only the files on the server's
+  // machine are in backups of the server.
   if (host === undefined || (host === hosts.local && known.elsewhere !== undefined)) {
     const [hsm] = cluster.hsms;
     throw invalidRequest((hsm && machineProblem(cluster, hsm, hosts)) ?? noHostIn(zone, cluster, hosts));

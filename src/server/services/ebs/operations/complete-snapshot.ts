@@ -22,13 +22,15 @@ export const completeSnapshot = operation('CompleteSnapshot', {
     const { value } = found;
     if (value.state === 'ready') return COMPLETED;
     await withDataKey(ec2, call, value, async (key) => {
-      // Check before freezing, so that a mismatched upload stays writable. Check again afterwards, to catch
-      // writes that arrived in between.
+      // Check the blocks before freezing the snapshot (making it read-only), so that a mismatched upload
+      // stays writable. Check again afterwards, to catch writes that arrived in between.
       await requireMatchingBlocks(ec2.rows, found.id, input, key);
       await ec2.volumeHost.call('freeze', { id: value.id }).catch(hostFailure(value.id));
+      // In a high-availability cluster, first read what the other nodes have committed.
       await ec2.peers?.catchUp();
       await requireMatchingBlocks(ec2.rows, found.id, input, key);
     });
+    // The job that `watchUpload` schedules then deletes the records of the uploaded blocks.
     await call.commit(
       joinChanges(snapshotTable.update(found, { ...value, state: 'ready' }), watchUpload(value, call.time)),
     );
@@ -36,6 +38,7 @@ export const completeSnapshot = operation('CompleteSnapshot', {
   },
 });
 
+/** Rejects unless the uploaded blocks have the count and the checksum that the request states. */
 async function requireMatchingBlocks(
   rows: Rows,
   snapshotRow: string,

@@ -20,6 +20,7 @@ export const getSnapshotBlock = operation('GetSnapshotBlock', {
     const { data } = await withDataKey(ec2, call, value, (key) =>
       ec2.volumeHost.call('readBlock', { id, index, key }).catch(hostFailure(id)),
     );
+    // Note in the audit event which content was read, for the custody report.
     recordRead(call, value);
     return {
       BlockData: data,

@@ -19,6 +19,7 @@ export const listChangedBlocks = operation('ListChangedBlocks', {
   audit: ['FirstSnapshotId', 'SecondSnapshotId', 'MaxResults', 'StartingBlockIndex'],
   readOnly: true,
   async run(input, { time }, { first, second }, { volumeHost }) {
+    // Only snapshots of one pool (a group of disk images that share blocks) can be compared.
     if (first.pool !== second.pool)
       throw invalid('UNRELATED_SNAPSHOTS', 'The snapshots do not descend from the same volume or snapshot.');
     const { blocks, next } = await volumeHost

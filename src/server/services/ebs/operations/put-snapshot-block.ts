@@ -33,13 +33,15 @@ export const putSnapshotBlock = operation('PutSnapshotBlock', {
     const writer = await writerOf(ec2, found.value.account);
     const write = async (key: Uint8Array | undefined) => {
       const { rows, volumeHost, peers } = ec2;
-      // The row changes before the block does, so that CompleteSnapshot never accepts the checksum of other
-      // content.
+      // Each uploaded block has a database row with its checksum. Clear that checksum before the block is
+      // written, so that CompleteSnapshot never accepts the checksum of other content. The random salt
+      // identifies this write.
       const begun = { salt: randomUUID(), time: call.time };
       const before = await rows.get(blockTable, rowId);
       await call.commitStep(
         joinChanges(snapshotTable.expect(found), blockTable.upsert(rowId, before, begun)),
       );
+      // Returns the block's row, unless a later write has replaced it.
       const findOwn = async () => {
         await peers?.catchUp();
         const row = await rows.get(blockTable, rowId);

@@ -30,6 +30,7 @@ import { creationFailure, hostFailure, invalid, noSuchSnapshot } from '../errors
 import { onSnapshot, operation } from '../operation.ts';
 import { watchUpload } from '../uploads.ts';
 
+/** The id of the new snapshot, and its parent, if any. */
 interface Plan {
   readonly id: string;
   readonly parent: Stored<SnapshotRecord> | undefined;
@@ -43,6 +44,7 @@ export const startSnapshot = operation('StartSnapshot', {
   readOnly: false,
   async run(input, call, planned, ec2) {
     const token = await claimToken(ec2.rows, call, input, planned.id, 'ConflictException');
+    // The request repeats an earlier one with the same ClientToken, so return that snapshot.
     if (token.earlier) {
       const found = await ec2.rows.get(snapshotTable, rowId(call, token.earlier));
       if (found === undefined) throw noSuchSnapshot(token.earlier);
@@ -99,6 +101,7 @@ async function create(
   const tags = validTags(input.Tags);
   const description = validText('The description', Description, 255);
   const keyArn = await keyArnOf(input, call, parent?.value, ec2);
+  // If the call fails, `undo` removes the disk image that it has created on the volume host.
   await using undo = new Undo(ec2, call);
   const { image, change } = await newImage(ec2, call, undo, {
     id,
@@ -113,6 +116,7 @@ async function create(
     ...image,
     state: 'pending',
     description,
+    // As on AWS, this id means that the snapshot was not made from a volume.
     volumeId: 'vol-ffffffff',
     sharedWith: [],
     upload,

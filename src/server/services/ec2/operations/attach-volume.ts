@@ -30,7 +30,9 @@ export const attachVolume = operation('AttachVolume', {
     const deviceId = deviceRowId(call, { instanceId, device });
     if (await ec2.rows.get(deviceTable, deviceId))
       throw invalidValue(`Attachment point ${device} is already in use`);
+    // Take one of the numbered slots that limit an account's attachments.
     using reserved = await ec2.attachments.reserve(call.account);
+    // If the call fails, `undo` retires the KMS grants that it has created.
     await using undo = new Undo(ec2, call);
     const grants = await undo.createGrants(call.caller, dataKey);
     using key = await openKey(ec2, dataKey, arnOf(found.value));
@@ -55,6 +57,7 @@ export const attachVolume = operation('AttachVolume', {
         undo.cancel,
       ),
     );
+    // Ask the volume host to serve the volume. If that fails, the request is repeated in the background.
     await ec2.attachments.serve(volume, attachment, key.bytes).catch(() => void ec2.attachments.reconcile());
     return { ...attachmentsOf(volume)[0], State: 'attaching' as const };
   },

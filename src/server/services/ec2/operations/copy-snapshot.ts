@@ -38,6 +38,7 @@ export const copySnapshot = operation('CopySnapshot', {
   async run({ Description = '' }, call, { id, tags, source, keyId }, ec2) {
     const description = validText('The description', Description, 255);
     const keyArn = keyId && (await resolveKey(ec2, call, keyId));
+    // If the call fails, `undo` removes the disk images and KMS grants that it has created.
     await using undo = new Undo(ec2, call);
     const { image, change } = await newImage(ec2, call, undo, {
       id,
@@ -46,6 +47,7 @@ export const copySnapshot = operation('CopySnapshot', {
       keyArn,
       size: source.value.size,
     });
+    // As on AWS, `vol-ffffffff` means that the snapshot was not made directly from a volume.
     const snapshot = { ...image, description, volumeId: 'vol-ffffffff', sharedWith: [] };
     call.record.responseElements = { snapshotId: id, kmsKeyId: keyArn ?? null };
     await call.commit(joinChanges(snapshotTable.insert(rowId(call, id), snapshot), change));
@@ -53,6 +55,7 @@ export const copySnapshot = operation('CopySnapshot', {
   },
 });
 
+/** Looks up the source, chooses the copy's id and KMS key, and lists the permissions to check. */
 async function plan(input: CopySnapshotRequest, call: ServiceCall, ec2: Ec2, action: string) {
   const { SourceSnapshotId: sourceId } = input;
   const region = parseRegion(input.SourceRegion);

@@ -1,4 +1,4 @@
-/** EC2's CreateSnapshot operation, which makes a read-only clone of a volume's image. */
+/** EC2's CreateSnapshot operation, which makes a read-only clone of a volume's disk image. */
 
 import type { CreateSnapshotRequest } from '../../../../base/aws/shapes/ec2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -28,10 +28,12 @@ export const createSnapshot = operation('CreateSnapshot', {
     const description = validText('The description', Description, 255);
     requireReady(volume.value);
     await requireQuota(ec2, call, id);
+    // If the call fails, `undo` removes the disk image that it has created.
     await using undo = new Undo(ec2, call);
     await undo.addImages(id);
     await cloneImage(ec2, volume.value.account, volume, { id, frozen: true, size: undefined });
-    // Take the size from the image, which is smaller than the row's size while the volume is growing.
+    // Take the size from the image, which is smaller than the volume's recorded size while the volume is
+    // growing.
     const size = (await ec2.volumeHost.call('describe', { id })).size / GIB;
     const snapshot: SnapshotRecord = {
       account,
@@ -40,6 +42,7 @@ export const createSnapshot = operation('CreateSnapshot', {
       pool,
       size,
       created: call.time,
+      // The sources of the content, for the custody report.
       earlier: descentFrom(volume.value),
       tags,
       ...(dataKey && { dataKey }),
@@ -52,10 +55,12 @@ export const createSnapshot = operation('CreateSnapshot', {
     await call.commit(
       joinChanges(snapshotTable.insert(rowId(call, id), snapshot), volumeTable.expect(volume), undo.cancel),
     );
+    // The snapshot is already complete, but the response says `pending`, as on AWS.
     return snapshotOf({ ...snapshot, state: 'pending' });
   },
 });
 
+/** Looks up the volume, chooses the snapshot's id, and lists the permissions to check. */
 async function plan(
   { VolumeId, TagSpecifications, Location = 'regional' }: CreateSnapshotRequest,
   call: ServiceCall,

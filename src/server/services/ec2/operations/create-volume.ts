@@ -35,7 +35,8 @@ const members = [
 const TOKEN_MISMATCH = 'IdempotentParameterMismatch';
 
 /**
- * EC2 API reference, "CreateVolume". An unusable key fails the call, whereas AWS lets the volume fail later.
+ * EC2 API reference, "CreateVolume". An unusable KMS key fails the call, whereas AWS lets the volume fail
+ * later.
  */
 export const createVolume = operation('CreateVolume', {
   on: plan,
@@ -51,6 +52,7 @@ export const createVolume = operation('CreateVolume', {
     if (source && size < source.value.size)
       throw invalidValue(`The volume must be at least as large as its snapshot, ${source.value.size} GiB.`);
     requireValidVolume(input, size, performance);
+    // If the call fails, `undo` removes the disk images and KMS grants that it has created.
     await using undo = new Undo(ec2, call);
     const { image, change } = await newImage(ec2, call, undo, {
       ...planned,
@@ -94,7 +96,8 @@ async function plan(input: CreateVolumeRequest, call: ServiceCall, ec2: Ec2, act
     if (keyId !== undefined) keyArn ??= resolveKey(ec2, call, keyId);
     return keyArn;
   };
-  // Only a caller who is authorised learns why the key cannot be resolved: `run` gets the same rejection.
+  // The condition keys for policies. If the KMS key cannot be resolved, they use the id as given. `run`
+  // reports the error later, so that only an authorized caller learns the reason.
   const keys = {
     'ec2:encrypted': keyId !== undefined,
     'ec2:kmskeyid': () => findKeyArn().catch(() => keyId),
@@ -125,6 +128,7 @@ function zoneOf(
   );
 }
 
+/** Returns the volume that an earlier call with the same ClientToken has created. */
 async function describeEarlier({ rows }: Ec2, call: ServiceCall, volumeId: string): Promise<Volume> {
   const found = await findVolume(rows, call, volumeId);
   call.record.responseElements = { volumeId };

@@ -7,6 +7,7 @@ import { withShares } from './snapshot-attributes.ts';
 
 /**
  * EC2 API reference, "DeleteSnapshot". Volumes and copies that were made from the snapshot keep their blocks.
+ * The commit also ends the sharing with other accounts, and schedules the removal of the disk image.
  */
 export const deleteSnapshot = operation('DeleteSnapshot', {
   on: onOwnSnapshot(),

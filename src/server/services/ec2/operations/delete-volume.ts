@@ -5,7 +5,7 @@ import { operation } from '../ec2.ts';
 import { onVolume } from '../rules/targets.ts';
 import { volumeTable } from '../tables.ts';
 
-/** EC2 API reference, "DeleteVolume". */
+/** EC2 API reference, "DeleteVolume". A background job then removes the volume's disk image. */
 export const deleteVolume = operation('DeleteVolume', {
   on: onVolume(),
   accepts: 'all',

@@ -15,13 +15,15 @@ export const describeSnapshots = operation('DescribeSnapshots', {
   readOnly: true,
   async run(input, call, _found, { rows }) {
     const get = async (id: string) => snapshotResource.require(await findSnapshot(rows, call, id), id).value;
+    // Returns the next batch of the account's own snapshots and of those that are shared with it.
     const scan = async (after: string): Promise<readonly SnapshotRecord[]> => {
       const shares = await scanAfter(rows, shareTable, call, after);
       const shared = await Array.fromAsync(shares, ({ id }) =>
         findSnapshot(rows, call, id.slice(rowId(call, '').length)),
       );
       // A shared snapshot may have been deleted since the scan. Stop at the last share that was read, so that
-      // an own snapshot cannot fill the gap and make the page skip unread shares.
+      // one of the account's own snapshots cannot fill the gap and make the page skip shares that were not
+      // read yet.
       const end = shares[BATCH - 1]?.id.slice(rowId(call, '').length);
       const found = [...(await scanAfter(rows, snapshotTable, call, after)), ...shared]
         .flatMap((row) => row?.value ?? [])

@@ -21,6 +21,7 @@ export const detachVolume = operation('DetachVolume', {
         `The volume ${id} is not attached to instance ${InstanceId} as ${Device}`,
       );
     const volume: VolumeRecord = { ...found.value, attachment: { ...attachment, state: 'detaching' } };
+    // Commit the change, and then make the volume host stop serving the volume.
     await attachments.commitAndSettle(call, volume, volumeTable.update(found, volume));
     return { ...attachmentsOf(volume)[0] };
   },

@@ -23,6 +23,7 @@ export const modifyVolume = operation('ModifyVolume', {
     requireValidVolume(input, size, performance);
     const modification = { size: before.size, performance: before.performance, started: call.time };
     const volume = { ...before, size, performance, modification };
+    // Commit the change, and then grow the disk image on the volume host.
     await ec2.attachments.commitAndSettle(call, volume, volumeTable.update(found, volume));
     return { VolumeModification: modificationsOf(volume)[0] };
   },

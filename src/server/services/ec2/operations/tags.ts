@@ -19,6 +19,7 @@ import { type ImageRecord, snapshotTable, type Tag, volumeTable } from '../table
 /** AWS accepts 1000 resources, but here all ARNs must fit in one audit event. */
 const MAX_RESOURCES = 150;
 
+/** The records of the volumes and snapshots that a call names. */
 type Images = readonly Stored<ImageRecord>[];
 
 const onResources: Resolver<DeleteTagsRequest, Images, Ec2> = async (

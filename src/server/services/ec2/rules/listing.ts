@@ -15,13 +15,14 @@ import { type VolumeRecord, volumeTable } from '../tables.ts';
 
 /** The most rows that one call examines. A page can therefore be empty although more pages follow. */
 export const MAX_ROWS = 1000;
-/** Rows are read this many at a time, because one with many tags has tens of kilobytes. */
+/** Rows are read this many at a time, because a row with many tags has tens of kilobytes. */
 export const BATCH = 32;
 const MAX_FILTER_VALUES = 200;
 
 type Value = string | number | boolean | undefined;
 /**
- * The values of an item, by filter name. `tag:` stands for all names with that prefix, and receives the rest.
+ * For each filter name, the function that returns an item's values. The entry `tag:` serves all names with
+ * that prefix, and receives the rest of the name as `tagKey`.
  */
 export type Filters<Item> = Readonly<
   Record<string, (item: Item, tagKey: string) => Value | readonly Value[]>
@@ -65,11 +66,11 @@ export function compileFilters<Item>(
 }
 
 interface Source<Row> {
-  /** The ids that the request names. `get` throws if one does not exist. */
+  /** The ids that the request names. `get` throws if a resource does not exist. */
   readonly named?: { readonly ids: readonly string[] | undefined; get(id: string): Promise<Row> };
   /**
-   * Returns the rows after an id, in any order, without a gap among the first BATCH. It is empty only at the
-   * end.
+   * Returns rows whose ids follow `after`, in any order. The first BATCH of them by id must have no gap. The
+   * result is empty only if no rows are left.
    */
   scan(after: string): Promise<readonly Row[]>;
 }
@@ -81,9 +82,9 @@ interface PageRequest {
 }
 
 /**
- * Returns a page of the items that the rows yield. A token has the last complete row, and an offset into the
- * next. If the request has no MaxResults, the protocol follows the tokens itself
- * (server/platform/api/aws-query/ec2.ts).
+ * Returns a page of the items that the rows yield. A page token has the id of the last row that was listed
+ * completely, and an offset into the items of the next row. If the request has no MaxResults, the protocol
+ * follows the tokens itself (server/platform/api/aws-query/ec2.ts).
  */
 export async function listPage<Row extends { readonly id: string }, Item>(
   request: PageRequest,

@@ -25,7 +25,7 @@ type Value = string | number | boolean | readonly string[] | undefined;
  */
 export type Keys = Readonly<Record<string, Value | (() => Promise<Value>)>>;
 
-/** The conditions that come from the request. They override those of the resource. */
+/** The condition values that come from the request. They override the values that come from the resource. */
 export interface RequestFacts extends Partial<Omit<TagFacts, 'resource'>> {
   readonly keys?: Keys;
 }
@@ -137,7 +137,10 @@ export function snapshotTarget(
   };
 }
 
-/** A call that creates a resource with tags also needs CreateTags, with `ec2:CreateAction`. */
+/**
+ * Returns the targets for creating a resource. With tags, the call also needs the action CreateTags, for
+ * which the condition key `ec2:CreateAction` is set.
+ */
 export function withTagging(creation: Target, tags: readonly unknown[]): readonly Target[] {
   if (tags.length === 0) return [creation];
   const conditions = (key: string) =>
@@ -155,14 +158,16 @@ export function attributeKeys(attributes: Readonly<Record<string, Value>>): Keys
 }
 
 /**
- * Returns one set of keys per value of each `singleValued` key, besides `all`. Each set is authorised
- * separately, so that one allowed value cannot authorise the others.
+ * Returns `all`, and for each value of each `singleValued` condition key a copy of `all` in which that key
+ * has only that value. Each set is authorised separately, so that one allowed value cannot authorise the
+ * others.
  */
 export const eachValueOf = (all: Keys, singleValued: readonly string[]): readonly Keys[] => [
   all,
   ...singleValued.flatMap((name) => [all[name] ?? []].flat().map((value) => ({ ...all, [name]: value }))),
 ];
 
+/** The resolver for operations that name no resource. They are authorized against `*`. */
 export const onRegion: Resolver<unknown, null, unknown> = (_input, call, _ec2, action) => ({
   resolved: () => null,
   targets: [target(action, call, '*')],

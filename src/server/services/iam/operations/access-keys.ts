@@ -33,7 +33,7 @@ import { userOrCaller } from './user-or-caller.ts';
 
 type User = StoredEntity<'user'>;
 
-/** Returns the access keys of a user, or without one, those of the account's root. */
+/** Returns the access keys of a user, or those of the account's root user if `user` is undefined. */
 export const keysOf = async (
   user: User | undefined,
   { account }: IamCall,
@@ -48,8 +48,8 @@ export const keysOf = async (
 };
 
 /**
- * Returns the user's key, or throws NoSuchEntity. No other key is read, so that a damaged one cannot prevent
- * a revocation.
+ * Returns the user's key, or throws NoSuchEntity. No other key is read, so that another key's damaged row
+ * cannot prevent a revocation.
  */
 async function requireKey(
   id: string,
@@ -65,8 +65,8 @@ async function requireKey(
 }
 
 /**
- * No row lists the root's keys, so rewrite the account row to make concurrent calls conflict and keep the
- * quota.
+ * Returns a change that rewrites the account's row. No row lists the root user's keys, so this write makes
+ * concurrent calls conflict, which enforces the quota.
  */
 async function touchAccount({ account }: IamCall, { rows }: Iam): Promise<RowsChange> {
   const row = await rows.get(accountTable, account);
@@ -83,19 +83,21 @@ function protectRootKeys(user: User | undefined, { caller }: IamCall): void {
     throw accessDenied("A console session cannot change the root user's access keys. Use the aws command.");
 }
 
-/** This response is the only place where the secret is ever revealed. */
+/** Creates an access key. The response is the only place where the secret is ever revealed. */
 export const createAccessKey = operation('CreateAccessKey', {
   on: userOrCaller,
   readOnly: false,
   async run(_input, call, user, iam) {
     protectRootKeys(user, call);
     const { directory, engine, clock } = iam;
+    // Refuse a caller whose credentials derive from an offboarded SSO user. The commit checks this again.
     const creator = await checkKeyCreator(iam.rows, call.caller);
     // Read the account row before counting, so that a key created in between causes a conflict.
     const touched = user === undefined ? await touchAccount(call, iam) : {};
     const owned = await keysOf(user, call, iam);
     if (owned.length >= limits.accessKeysPerUser)
       throw limitExceeded(`Cannot exceed quota for AccessKeysPerUser: ${limits.accessKeysPerUser}`);
+    // An init file can choose the id of an access key on a `--dev` server.
     const { chosenId } = call;
     if (chosenId !== undefined && (await iam.rows.get(accessKeyTable, chosenId)) !== undefined)
       throw alreadyExists(`Access key ${chosenId} already exists.`);
@@ -162,7 +164,7 @@ export const listAccessKeys = operation('ListAccessKeys', {
   },
 });
 
-/** Another account's key is reported as nonexistent. */
+/** Returns the last use of an access key. Another account's key is reported as nonexistent. */
 export const getAccessKeyLastUsed = operation('GetAccessKeyLastUsed', {
   on: byArn(async ({ AccessKeyId }: GetAccessKeyLastUsedRequest, call, { rows, directory }) => {
     const key = await rows.get(accessKeyTable, AccessKeyId);

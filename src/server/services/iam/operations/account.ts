@@ -124,6 +124,7 @@ export const getAccountSummary = operation('GetAccountSummary', {
   },
 });
 
+/** One entity of GetAccountAuthorizationDetails: its kind, its name, and a function that describes it. */
 type Detail = readonly [
   'Group' | 'Role' | 'User' | 'LocalManagedPolicy' | 'AWSManagedPolicy',
   string,
@@ -198,8 +199,8 @@ async function groupNames(directory: Directory, user: User): Promise<readonly st
 }
 
 /**
- * AWS's own policies are listed if they are in use, because auditing tools read the documents of all attached
- * policies.
+ * Lists the account's entities with their policies. AWS managed policies are listed if they are in use,
+ * because auditing tools read the documents of all attached policies.
  */
 export const getAccountAuthorizationDetails = operation('GetAccountAuthorizationDetails', {
   on: wholeAccount,
@@ -210,7 +211,8 @@ export const getAccountAuthorizationDetails = operation('GetAccountAuthorization
     const sorted = wanted
       .map(([kind, name, show]) => ({ key: `${kind}/${name}`, kind, show }))
       .sort((a, b) => (a.key < b.key ? -1 : 1));
-    // The page ends by the size of what is shown, which can be hundreds of kilobytes for one role.
+    // Describe the entities one by one, because a page is also limited in bytes, and one role can take
+    // hundreds of kilobytes.
     async function* shownAfter(after = '') {
       for (const { key, kind, show } of sorted) if (key > after) yield { key, kind, shown: await show() };
     }

@@ -19,8 +19,10 @@ import { pageOfList, policyKey } from '../paging.ts';
 import { entityNamedBy } from '../resolvers.ts';
 import { limits, releasePolicy, requireInlinePolicyQuota } from '../rules.ts';
 
+/** A "holder" is an entity that can have policies. */
 type HolderKind = 'user' | 'group' | 'role';
 type HolderName = 'User' | 'Group' | 'Role';
+/** The input members that name a holder: UserName, GroupName and RoleName. */
 type Named = Readonly<Record<`${HolderName}Name`, string>>;
 type Holder = StoredEntity<HolderKind>;
 
@@ -113,6 +115,7 @@ export function policyOperations(holder: HolderName) {
       on: on,
       readOnly: false,
       async run({ PolicyName }, call, entity, { directory }) {
+        // This throws NoSuchEntity if the policy does not exist.
         inlineOf(entity, PolicyName);
         const { [PolicyName]: _deleted, ...inline } = entity.value.inline;
         await call.commit(await directory.change(kind, entity, { inline }));

@@ -81,7 +81,8 @@ export const listInstanceProfilesForRole = operation('ListInstanceProfilesForRol
 });
 
 /**
- * An instance launched with the profile gets the role's permissions, so the caller also needs iam:PassRole.
+ * Adds a role to a profile. An instance launched with the profile gets the role's permissions, so the caller
+ * also needs iam:PassRole.
  */
 export const addRoleToInstanceProfile = operation('AddRoleToInstanceProfile', {
   on: {

@@ -25,13 +25,13 @@ interface NamesPolicy {
   readonly PolicyArn: string;
 }
 
-/** For an operation that reads the managed policy in `PolicyArn`. */
+/** The resolver for an operation that reads the managed policy in `PolicyArn`. */
 export const anyPolicy: EntityResolver<NamesPolicy, FoundPolicy> = {
   resource: ({ PolicyArn }) => PolicyArn,
   find: ({ PolicyArn }, { account }, { directory }) => requirePolicy(directory, account, PolicyArn),
 };
 
-/** For an operation that changes or tags a policy. It refuses AWS managed policies. */
+/** Returns the resolver for an operation that changes or tags a policy. It refuses AWS managed policies. */
 export const customerPolicyTo = (
   done: 'changed' | 'tagged',
 ): EntityResolver<NamesPolicy, StoredEntity<'policy'>> => ({
@@ -98,7 +98,8 @@ export const getPolicy = operation('GetPolicy', {
 });
 
 /**
- * AWS managed policies have no row with usage counts, so compute all counts in one pass over the entities.
+ * Returns a function that gives the usage counts of an AWS managed policy. Those policies have no row with
+ * counts, so all counts are computed in one pass over the account's entities.
  */
 async function countUses(directory: Directory, account: AccountId) {
   const attachments = new Map<string, number>();

@@ -46,8 +46,8 @@ export const namedProvider: EntityResolver<NamesProvider, StoredEntity<'oidc-pro
 };
 
 /**
- * The ARN is compared case-sensitively, as in policies. Otherwise a caller could bypass a Deny by changing
- * case.
+ * Finds the account's provider by its ARN. The ARN is compared case-sensitively, as in policies. Otherwise a
+ * caller could bypass a Deny by changing case.
  */
 async function findProvider(directory: Directory, account: AccountId, arn: string) {
   const found = await directory.find(account, 'oidc-provider', arn.slice(providerArn(account, '').length));
@@ -118,6 +118,7 @@ export const deleteOpenIDConnectProvider = operation('DeleteOpenIDConnectProvide
   },
 });
 
+/** Returns the definition of an operation that applies `change` to a provider. */
 const changing = <Input extends NamesProvider>(
   change: (input: Input, provider: OidcProvider) => Partial<OidcProvider>,
 ) => ({

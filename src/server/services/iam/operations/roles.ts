@@ -20,6 +20,10 @@ export const DEFAULT_SESSION = 3600;
 const TRUST_ACTION =
   /^(?:\*|sts:(?:AssumeRole(?:With(?:SAML|WebIdentity))?|TagSession|SetSourceIdentity|SetContext|[^*?]*[*?].*))$/i;
 
+/**
+ * Validates a trust policy, and refuses one that is open to all users of a shared identity provider. Returns
+ * its stored form, in which unique ids replace the ARNs of users and roles.
+ */
 async function trustFrom(iam: Iam, account: AccountId, document: string): Promise<string> {
   const { statements } = requireTrustPolicy(document);
   if (!statements.every(({ action }) => action.values.every((each) => TRUST_ACTION.test(each))))

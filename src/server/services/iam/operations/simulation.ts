@@ -25,6 +25,7 @@ import { operation } from '../operation.ts';
 import { type PageRequest, pageOf } from '../paging.ts';
 import { byArn, wholeAccount } from '../resolvers.ts';
 
+/** A policy document, with the name under which results cite it. */
 interface Source {
   readonly name: string;
   readonly document: string;
@@ -61,8 +62,8 @@ async function compileAll(
 }
 
 /**
- * Charges for strings in the response. A response is encoded without yielding to other calls, so it has its
- * own budget.
+ * Charges the CPU budget `answer` for strings in the response. A response is encoded without yielding to
+ * other calls, so it has its own budget.
  */
 function spendOnAnswer(answer: StepBudget, texts: readonly string[]): void {
   for (const text of texts) answer.spend(ELEMENT_STEPS + 2 * text.length);
@@ -190,7 +191,8 @@ export const simulateCustomPolicy = operation('SimulateCustomPolicy', {
 });
 
 /**
- * For an operation that reads the policies of a user, group or role, and is authorised against that entity.
+ * The resolver for an operation that reads the policies of a user, group or role. The call is authorized
+ * against that entity.
  */
 const policySource = byArn(({ PolicySourceArn }: { readonly PolicySourceArn: string }) => PolicySourceArn);
 
@@ -211,6 +213,7 @@ export const simulatePrincipalPolicy = operation('SimulatePrincipalPolicy', {
         ...(await boundaryOf(input.PermissionsBoundaryPolicyInputList, budget)),
       },
       input.CallerArn ??
+        // Only a group has members. A group cannot be a caller, so a placeholder user is simulated.
         ('members' in entity ? `arn:aws:iam::${account}:user/simulated` : input.PolicySourceArn),
       { account, budget },
     );

@@ -56,7 +56,7 @@ function tagOperationsOf(
       readOnly: true,
       async run(input, _call, entity) {
         const tags = entity?.value.tags ?? [];
-        // The marker is a position, because a key can be longer than a Marker.
+        // The marker is a position, because a tag key can be longer than a Marker.
         const ordered = tags
           .toSorted((a, b) => (a.Key < b.Key ? -1 : 1))
           .map((tag, index) => ({ tag, position: String(index).padStart(2, '0') }));

@@ -11,8 +11,8 @@ const isRootItself = (userName: string | undefined, { caller }: IamCall): boolea
   userName === undefined && caller.type === 'Root';
 
 /**
- * Returns `userName`, by default the caller's name. Throws ValidationError if that is needed and there is
- * none.
+ * Returns `userName`, by default the caller's name. Throws ValidationError if `userName` is absent and the
+ * caller is not an IAM user.
  */
 function callersName(userName: string | undefined, { caller }: IamCall): string {
   if (userName !== undefined) return userName;

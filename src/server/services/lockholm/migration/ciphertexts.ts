@@ -11,7 +11,8 @@ import { adopt, arnOf, findAdopted, findOwnKey, hashCiphertext } from '../../kms
 import { operation } from '../operation.ts';
 
 export const adoptCiphertext = operation('AdoptCiphertext', {
-  // The target has no key policy, so that only the account's administrators can grant the action.
+  // The call is authorized without the key policy, so that only the account's administrators can grant the
+  // action.
   async on({ CiphertextBlob }, call, { rows }, action) {
     const key = await findOwnKey(rows, call, CiphertextBlob);
     const resource = key === undefined ? '*' : arnOf(key.value);

@@ -2,8 +2,9 @@
  * PutMigrationRecord and ListMigrationRecords. `lockholm migrate` stores its progress in these records, so
  * that it needs no state on the tenant's machine (docs/internals/decisions/migration.md).
  *
- * The command writes a setting's record before it changes the setting. After a resource's cutover, the server
- * rejects further records for that resource, which stops the command from mirroring its settings.
+ * The command writes a setting's record before it changes the setting. After a resource's cutover (the switch
+ * from the source to this server), the server rejects further records for that resource, which stops the
+ * command from mirroring its settings.
  */
 
 import { CUTOVER_PREFIX, type CutoverState } from '../../../../base/aws/migration.ts';
@@ -13,6 +14,7 @@ import { noResource } from '../../../platform/service/resolvers.ts';
 import { migrationRecordId, migrationRecordTable, readCutover } from '../../s3/index.ts';
 import { operation } from '../operation.ts';
 
+/** The state of a resource whose cutover is complete. */
 const OPEN: CutoverState = 'open';
 const PAGE = 200;
 
@@ -32,6 +34,7 @@ export const putMigrationRecord = operation('PutMigrationRecord', {
     if (cutover.state === OPEN)
       throw new ServiceError('ConflictException', 'The resource is cut over, so its records are final.');
     const change = migrationRecordTable.upsert(id, stored, { name: Name, value: Value });
+    // Unless this is the cutover's own record, the commit conflicts with a concurrent cutover.
     await call.commit(Name === CUTOVER_PREFIX + arn ? change : joinChanges(change, cutover.unchanged));
   },
 });

@@ -40,7 +40,10 @@ export const listPeople = operation('ListPeople', {
   },
 });
 
-/** Returns a page of the people from whom keys of the account derive. */
+/**
+ * Returns a page of the people who created the account's long-term credentials, directly or through other
+ * credentials.
+ */
 async function creatorsIn(rows: Rows, account: AccountId, after = '') {
   const { keys } = await findLongTermKeys(rows, account, (key) => key.account === account);
   const ids = [...new Set(keys.flatMap(({ person }) => (person ? personId(person) : [])))]

@@ -1,7 +1,7 @@
 /**
- * Finds and revokes long-term credentials (access keys and XKS proxy credentials), for offboarding. Each
- * credential records the SSO user, if any, who created it directly or through other credentials. The code
- * calls these credentials "lasting keys".
+ * Finds and revokes long-term credentials (access keys, and the credentials of external key store proxies),
+ * for offboarding. Each credential records the SSO user, if any, who created it directly or through other
+ * credentials. Below, "key" means either kind of credential.
  */
 import type { SignedInPerson, Target } from '../../../../base/aws/call.ts';
 import type { AccountId } from '../../../../base/ids.ts';
@@ -31,8 +31,9 @@ export type LongTermKey = {
 } & ({ readonly accessKey: Stored<AccessKey> } | { readonly credential: Stored<ProxyCredential> });
 
 /**
- * Returns the keys of all accounts that `isWanted` selects. A damaged key is skipped, because it cannot sign.
- * It will work again after its repair, so `isComplete` is false if it may belong to `account`.
+ * Returns the keys of all accounts that `isWanted` selects. A key whose database row is damaged is skipped,
+ * because it cannot sign requests. It will work again after the repair, so `isComplete` is false if such a
+ * key may belong to `account`.
  */
 export async function findLongTermKeys(
   rows: Rows,

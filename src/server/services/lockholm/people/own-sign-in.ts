@@ -18,9 +18,10 @@ import type { OwnSignIn, SignInUse } from '../theft/external-permissions.ts';
 type SignInNames = Pick<SignInSettings, 'signIn' | 'signInClient' | 'signInClaim'>;
 
 /**
- * Returns a classifier for trust policies, or undefined if SSO is not configured. `leaver` is the person
- * being offboarded, and is omitted after a theft. An attacker may have added any group, so statements for
- * groups then need review too.
+ * Returns a classifier for the statements of trust policies, or undefined if SSO is not configured. A
+ * statement is `group` if it allows only a group of colleagues, `none` if no colleague signs in through it,
+ * and `review` otherwise. `leaver` is the person being offboarded, and is omitted after a theft of the
+ * server. An attacker may have added any group, so statements for groups then need review too.
  */
 export function ownSignIn(
   { signIn: issuer, signInClient: clientId, signInClaim: nameClaim }: SignInNames,

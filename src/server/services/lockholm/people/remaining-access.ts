@@ -4,7 +4,8 @@
  * The server records which credentials derive from a person, but not which other secrets the person has seen.
  * With another access key, the person can assume a role. That session outlives the key, and renews itself
  * indefinitely if the role trusts its own account. So the administrator must first replace such keys, and
- * then ask the operator to end all sessions.
+ * then ask the operator to end all sessions. Each finding is a `TheftItem`, the format that the checklist
+ * after a theft also uses.
  */
 import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../../base/ids.ts';
@@ -36,7 +37,8 @@ const isOfUser = (key: LongTermKey): boolean => 'accessKey' in key && key.access
 
 /**
  * Describes active keys that do not derive from the person, each with the commands that revoke it. Root
- * access keys and XKS credentials come first. One last item stands for the users' keys beyond the limit.
+ * access keys and the credentials of external key store (XKS) proxies come first. One last item stands for
+ * the users' keys beyond the limit.
  */
 export async function describeOtherKeys(
   { rows, lastUse }: Pick<Parts, 'rows' | 'lastUse'>,
@@ -72,8 +74,8 @@ async function revocationSteps(rows: Rows, key: LongTermKey): Promise<readonly s
     return [sh`lockholm xks revoke ${name} ${key.id} --region ${region}`];
   }
   const { user, account } = key.accessKey.value;
-  // The root access key is the only way to sign in while the identity provider is down, so its replacement
-  // comes first.
+  // The root access key is the only way to sign in while the identity provider is down, so the steps create a
+  // replacement first.
   if (user === undefined)
     return [
       sh`lockholm account create-access-key ${account}`,
@@ -86,7 +88,8 @@ async function revocationSteps(rows: Rows, key: LongTermKey): Promise<readonly s
 }
 
 /**
- * Returns the roles that trust principals of their own account. `findExternalPermissions` lists other trust.
+ * Returns the roles that trust principals of their own account. `findExternalPermissions` lists the roles
+ * that trust external principals.
  */
 export async function findInternalTrust(rows: Rows, account: AccountId): Promise<readonly TheftItem[]> {
   const items: TheftItem[] = [];

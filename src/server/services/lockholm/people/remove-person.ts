@@ -47,7 +47,8 @@ const INCOMPLETE: model.TheftItem = {
 };
 
 export const removePerson = operation('RemovePerson', {
-  // Any user may have a key or a session of the person. `run` also authorizes each key that it revokes.
+  // Require the IAM permission on all users, because the person may have created a key or a session for any
+  // of them. `run` also authorizes each key that it revokes.
   on: withIamPermission('UpdateAccessKey', (account) => `arn:aws:iam::${account}:user/*`),
   accepts: 'all',
   readOnly: false,
@@ -55,10 +56,13 @@ export const removePerson = operation('RemovePerson', {
   async run({ Id, Keep = [], DryRun = false, Undo = false }, call, _, parts) {
     const { rows } = parts;
     const { account, caller } = call;
+    // The account that manages SSO removes the person from the whole server. Any other account removes only
+    // the person's access to itself.
     const isForAll = account === parts.live.current.signInAccount;
     const isOfPerson = ({ person }: LongTermKey) => person !== undefined && personId(person) === Id;
     const search = () => findLongTermKeys(rows, account, (key) => key.account === account || isOfPerson(key));
-    // The row is read first: only a search that follows the mark of removal is complete.
+    // Read the person's row first, because a search is complete only if it began after the person was marked
+    // as removed.
     let stored = await rows.get(personTable, Id);
     let found = await search();
     const ownKeys = () => found.keys.filter((key) => key.account === account && isOfPerson(key));
@@ -106,7 +110,8 @@ export const removePerson = operation('RemovePerson', {
     call.record.responseElements = { person: inEvent(stored.value), deactivated: ended.map(({ id }) => id) };
     const deactivation = await deactivationOf(rows, ended);
     const latest = await readLatest(rows, Id);
-    // If the mark has changed, the search may be incomplete. The earlier version then forces a conflict.
+    // If the person's `removed` mark has changed, the search may be incomplete. The commit is then based on
+    // the earlier version of the row, which forces a conflict and a retry.
     const base = latest.value.removed === stored.value.removed ? latest : stored;
     const row = withSessionsEnded(base.value, isForAll ? undefined : account);
     await call.commit(joinChanges(personTable.update(base, row), deactivation));

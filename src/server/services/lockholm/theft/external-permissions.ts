@@ -3,9 +3,9 @@
  * another account's keys. An attacker with a stolen access key may have added any of it, and would keep that
  * access after all access keys are replaced.
  *
- * The list comes from the current rows and not from the audit log, because the time of a theft is rarely
- * known and log entries expire. Permissions among the account's own users and roles are omitted, because
- * using them requires an access key.
+ * The list comes from the current database rows and not from the audit log, because the time of a theft is
+ * rarely known and log entries expire. Permissions among the account's own users and roles are omitted,
+ * because using them requires an access key.
  */
 
 import { hash } from 'node:crypto';
@@ -71,6 +71,7 @@ interface Statement {
   readonly Principal?: '*' | Readonly<Record<string, string | readonly string[]>>;
 }
 
+/** Each function yields the external permissions of one kind of resource. */
 const finders = [ofRoles, ofProviders, ofKeys, ofBuckets, ofVolumes, ofKeyStores];
 
 /**
@@ -94,7 +95,10 @@ export async function findExternalPermissions(
 export const digestOfPermissions = (rights: readonly ExternalPermission[]): string =>
   hash('sha256', JSON.stringify(rights), 'hex').slice(0, 32);
 
-/** Returns the account's `age` recipient as an item to review, unless the custodians have approved it. */
+/**
+ * Returns the account's recipient (the `age` public key to which new root access keys are encrypted) as an
+ * item to review, unless the custodians, who approve sensitive operator actions, have confirmed it.
+ */
 export async function findUnconfirmedRecipient(
   rows: Rows,
   account: AccountId,
@@ -115,8 +119,8 @@ async function* rowsOf<T>({ rows, account }: Scope, table: Table<T>): AsyncGener
 }
 
 /**
- * Returns the account of a principal. `principal` is an account, an ARN, or a unique id with or without a
- * session.
+ * Returns the account of a principal. `principal` is an account, an ARN, or the unique id of a user or role,
+ * with or without a session name.
  */
 export async function accountOfPrincipal(rows: Rows, principal: string): Promise<string | undefined> {
   if (principal.startsWith('arn:')) return accountInArn(principal);
@@ -177,6 +181,7 @@ async function* ofPolicy(
   );
   const ids = statements.flatMap(({ Sid }, index) => (outsiders[index]?.length ? Sid || String(index) : []));
   if (ids.length === 0) return;
+  // `--` keeps the command from reading a statement id as an option.
   const names = ids.some((id) => id.startsWith('-')) ? ['--', ...ids] : ids;
   const admits = await admittedBy(
     scope,

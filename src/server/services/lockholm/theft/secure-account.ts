@@ -4,8 +4,9 @@
  *
  * The attacker has every access key that the owner has, so a signature cannot distinguish the two, and the
  * attacker can make any call that the owner can. Recovery therefore takes two operations. `CreateRecoveryKey`
- * creates a root access key, and encrypts it to a public key that the attacker can neither choose nor decrypt
- * with. `SecureAccount` accepts only calls that are signed with such a new access key.
+ * creates a root access key, and encrypts it to the account's recipient, a public key that the attacker
+ * cannot choose and whose private key the attacker lacks. `SecureAccount` accepts only calls that are signed
+ * with such a new access key.
  */
 
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
@@ -46,7 +47,10 @@ import { canRotateAway } from './stolen-keys.ts';
 
 const operation = operationsOf<typeof model, Pick<Parts, 'rows' | 'engine' | 'clock' | 'guard' | 'live'>>();
 
-/** Rejects unless the stolen seal is out of use, and a root access key has signed the call. */
+/**
+ * Loads the record of the theft, the caller's access key and the account. Rejects unless the stolen seal is
+ * out of use, and a root access key has signed the call.
+ */
 async function loadTheft({ caller, account }: ServiceCall, rows: Rows) {
   const theft = await getTheft(rows);
   if (theft === undefined) throw validationError('The operator has reported no theft.');
@@ -92,10 +96,10 @@ export const createRecoveryKey = operation('CreateRecoveryKey', {
 });
 
 /**
- * Ends every stolen access key and every session in one commit, so that none is left to restore the others.
- * From then on only the owner can change the account (platform/auth/revocation.ts). The account counts as
- * secured after a further call, if that call finds no stolen key, and finds exactly the external permissions
- * that the owner has reviewed.
+ * Deactivates every stolen access key and ends every session in one commit, so that the attacker keeps no
+ * credential with which to restore the others. From then on only the owner can change the account
+ * (platform/auth/revocation.ts). The account counts as secured after a further call, if that call finds no
+ * stolen key, and finds exactly the external permissions that the owner has reviewed.
  */
 export const secureAccount = operation('SecureAccount', {
   on: noResource,
@@ -117,6 +121,7 @@ export const secureAccount = operation('SecureAccount', {
     const RightsDigest = digestOfPermissions(rights);
     const partners = await findStolenPartners(rows, theft, account, rights);
     const isShutOut = stolenKeys.length === 0 && partners.every((id) => id === undefined);
+    // True if an earlier call has already ended the sessions from before the theft.
     const hasBegun = (stored.value.sessionsSince ?? 0) >= stolenBefore(theft);
     const isConfirmed = !wasSecured && hasBegun && isShutOut && KeepRights === RightsDigest;
     const output = {
@@ -158,8 +163,8 @@ async function findStolenPartners(
   const admitted = await Array.fromAsync(rights, ({ admits = [] }) =>
     Array.fromAsync(admits, (principal) => accountOfPrincipal(rows, principal)),
   );
-  // An identity provider's ARN names this account itself, but the attacker cannot get tokens from the
-  // provider.
+  // Leave out this account itself. It appears in the ARNs of its identity providers, from which the attacker
+  // cannot get tokens.
   const ids = new Set(admitted.flat().filter((id) => id !== own));
   const found = await Array.fromAsync(scanConcerning(rows, accountTable, '', (id) => ids.has(id)));
   const partners = found.filter(({ id }) => ids.has(id)).map(({ value }) => value);

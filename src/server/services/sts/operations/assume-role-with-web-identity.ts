@@ -18,7 +18,7 @@ interface Request {
   readonly DurationSeconds?: number | undefined;
 }
 
-/** Seconds. */
+/** The default length of a session, in seconds. */
 const DEFAULT_DURATION = 3600;
 const ACTION = 'sts:AssumeRoleWithWebIdentity';
 
@@ -37,6 +37,7 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
     const { webIdentity, person } = caller;
     if (role === undefined || webIdentity === undefined)
       throw cannotCall(`Not authorized to perform ${ACTION}`);
+    // `person` is set for an SSO user, who must not assume a role that trusts all users of the provider.
     const refusal = person && openRoleRefusal(role.value.trust, person, sts.live.current.signInClaim);
     if (refusal !== undefined) throw refusal;
     const session = sessionName(input, caller);
@@ -47,11 +48,11 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
         'ProviderId is for OAuth 2.0 access tokens, which are not supported: use an OpenID Connect ID token.',
       );
     const { account, id, name, maxSession } = role.value;
-    // An SSO session is shortened to an hour, which every role allows.
+    // SSO users are exempt, because their sessions are shortened to an hour, which every role allows.
     if (duration > maxSession && person === undefined)
       throw invalid('The requested DurationSeconds exceeds the MaxSessionDuration set for this role.');
-    // The custody report assumes that anyone may hold such a session, even after the trust policy is
-    // narrowed.
+    // Note in the audit event if the trust policy accepts tokens without checking who their bearer is. The
+    // custody report assumes that anyone may hold such a session, even after the trust policy is narrowed.
     if (isOpenTrust(role.value.trust)) record.additionalEventData = { openTrust: true };
     const limits = await sessionLimits(input, account, sts);
     const { issuer, provider, audience, subject } = webIdentity;

@@ -15,8 +15,9 @@ import { createSession, sessionLimits } from '../new-session.ts';
 import type { StsCall } from '../sts.ts';
 import { operation } from '../sts.ts';
 
-/** Seconds. */
+/** The default length of a session, in seconds. */
 const DEFAULT_DURATION = 3600;
+/** The longest session that another role's session can obtain (role chaining), in seconds. */
 const MAX_CHAINED = 3600;
 
 /**

@@ -35,6 +35,7 @@ function decoded({
   Missing,
   Statements,
 }: DecisionExplanation) {
+  // `Missing` names the kinds of policy that lacked an Allow. Without it, the cause was an explicit Deny.
   const isDenied = Missing === undefined;
   const items = Statements.map(({ kind, policy, statement, text, unmet }: DecidingStatement) => ({
     statementId: statement,

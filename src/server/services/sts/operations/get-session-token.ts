@@ -3,7 +3,7 @@ import { cannotCall, refuseMfa } from '../errors.ts';
 import { createSession } from '../new-session.ts';
 import { operation } from '../sts.ts';
 
-/** Seconds. The session of a root user lasts an hour at most. */
+/** The default length of a session, in seconds. The session of a root user lasts an hour at most. */
 const DEFAULT_DURATION = 43_200;
 const MAX_OF_ROOT = 3600;
 

@@ -9,8 +9,9 @@ import { anyCaller } from '../../../platform/service/resolvers.ts';
 import { findProxy, operation } from './external-key.ts';
 
 const VENDOR = 'Lockholm';
+/** The most entries in `ekmFleetDetails`. */
 const MAX_MEMBERS = 10;
-/** AWS waits 250 ms for the answer. */
+/** The time limit for each probe. AWS waits only 250 ms for the response. */
 const PROBE_MS = 150;
 
 /**

@@ -38,7 +38,7 @@ const errors = {
 };
 
 /**
- * The specification's name and status for each error. Any other is a ValidationException or an
+ * The specification's name and status for each error. Any other error is a ValidationException or an
  * InternalException.
  */
 const wireErrors: ReadonlyMap<string, readonly [status: number, name?: string]> = new Map([
@@ -78,8 +78,8 @@ function parsePath({ path, query }: HttpHead) {
 }
 
 /**
- * Returns an authenticator that accepts only credentials of the proxy in the path. The signature's scope
- * names an AWS Region, which need not be the proxy's Region.
+ * Returns an authenticator that accepts only credentials of the proxy in the path. The Region in the
+ * signature's scope is ignored, because it is an AWS Region and need not be the proxy's Region.
  */
 function proxyAuthenticator({ rows, engine, clock, kms }: Xks): Authenticator {
   const sessionKeys = () => [];

@@ -40,7 +40,7 @@ export const encrypt = operation('Encrypt', {
     const { plaintext, additionalAuthenticatedData: aad = NOTHING } = input;
     const isVerified = input.ciphertextDataIntegrityValueAlgorithm !== undefined;
     const key = requireUse(found, 'ENCRYPT', call.time);
-    // An integrity value promises that the ciphertext decrypts.
+    // An integrity value promises that the ciphertext decrypts, so the key must allow decryption too.
     if (isVerified) requireUse(found, 'DECRYPT', call.time);
     const material = await kms.materials.current(key);
     const metadata = encodeMetadata(material.materialId);
@@ -49,7 +49,8 @@ export const encrypt = operation('Encrypt', {
     call.record.uses.push(use);
     const parts = splitBlob(reply.ciphertext, metadata);
     if (!isVerified) return parts;
-    // The specification requires this order, so that a fault between the two steps cannot pass both checks.
+    // Compute the integrity value first, and then test the decryption. The specification requires this order,
+    // so that a fault between the two steps cannot pass both checks.
     const ciphertextDataIntegrityValue = integrityValue(aad, parts);
     const opened = await open(key, parts, aad, call, kms).catch(asFault);
     const isSame = opened.length === plaintext.length && timingSafeEqual(opened, plaintext);
@@ -88,6 +89,7 @@ async function open(key: KeyRecord, parts: XksCiphertext, aad: Uint8Array, call:
   // Check the IV's length. The parts are concatenated, so bytes could otherwise move between the IV and the
   // ciphertext.
   if (!material || parts.initializationVector.length !== IV_SIZE) throw new ServiceError(INVALID);
+  // Rebuild the part of the ciphertext's header that names the key, which Encrypt has left out.
   const name =
     material.backend === 'hsm'
       ? material.name

@@ -1,6 +1,6 @@
 /**
  * The operations that create and delete the credentials of an XKS (external key store) proxy. A proxy can
- * have two, so that one can replace the other without downtime.
+ * have two credentials, so that one can replace the other without downtime.
  */
 
 import { checkKeyCreator } from '../../../platform/auth/people.ts';
@@ -30,6 +30,7 @@ export const createProxyCredential = operation('CreateProxyCredential', {
   readOnly: false,
   async run(_input, call, proxy, { rows, engine }) {
     const { value } = proxy;
+    // Refuse a caller whose credentials derive from an offboarded SSO user. The commit checks this again.
     const creator = await checkKeyCreator(rows, call.caller);
     if (value.credentials.length >= limits.credentials)
       throw limitExceeded(`A proxy has at most ${limits.credentials} credentials. Revoke the unused one.`);

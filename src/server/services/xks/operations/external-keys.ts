@@ -9,7 +9,10 @@ import { conflict, limitExceeded, limits, notFound, proxyResource, proxyTable } 
 import { operation } from '../xks.ts';
 import { describe } from './proxies.ts';
 
-/** The ciphertext format needs the material to be in an engine or an HSM. */
+/**
+ * The origins of the keys that a proxy can use. The ciphertext format needs the material to be in an engine
+ * or an HSM.
+ */
 const ORIGINS: readonly KeyRecord['origin'][] = ['AWS_KMS', 'EXTERNAL', 'AWS_CLOUDHSM'];
 
 const onProxy = existing(proxyResource, 'Name');
@@ -36,7 +39,8 @@ export const putExternalKey = operation('PutExternalKey', {
         'An external key must be a customer managed SYMMETRIC_DEFAULT key whose material is in this server or its HSMs.',
       );
     const { value } = proxy;
-    // With another key under the same name, the ciphertexts that AWS has stored would no longer decrypt.
+    // Refuse to give an existing name to another key, because the ciphertexts that AWS has stored would no
+    // longer decrypt.
     if (value.keys.some((each) => each.name === name && each.keyId !== key.id))
       throw conflict(`${name} is the name of another key in the proxy ${value.name}.`);
     const others = value.keys.filter((each) => each.name !== name);

@@ -80,7 +80,8 @@ export const deleteProxy = operation('DeleteProxy', {
     const { name, keys, credentials } = proxy.value;
     if (keys.length > 0) throw conflict(`The proxy ${name} has keys. Remove them first.`);
     const found = await Array.fromAsync(credentials, (each) => rows.get(credentialTable, each.accessKeyId));
-    // A missing credential was deleted in a commit that also changed the proxy, so this commit will conflict.
+    // Skip a missing credential. It was deleted in a commit that also changed the proxy, so this commit will
+    // conflict and be retried.
     const deletions = found.flatMap((row) => (row === undefined ? [] : credentialTable.delete(row)));
     await call.commit(joinChanges(proxyTable.delete(proxy), deletions));
   },
