@@ -20,6 +20,6 @@ async function start(): Promise<void> {
   );
 }
 
-// Compare only the end of the path, because api/server.ts has already inserted a Region.
+// Compare only the end of the path, because api/server.ts has already inserted a Region at its start.
 if (location.pathname.endsWith(CALLBACK_PATH)) finishCallback();
 else void start();

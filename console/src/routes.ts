@@ -1,6 +1,6 @@
 /**
- * The only list of the console's areas, in the order of the navigation. See "Adding a page" in
- * console/README.md.
+ * The list of the console's areas (groups of pages under one path), in the order of the navigation. See
+ * "Adding a page" in console/README.md.
  */
 import { type ComponentType, lazy } from 'react';
 

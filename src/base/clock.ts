@@ -10,7 +10,7 @@ export const systemClock: Clock = { now: () => Date.now() };
 export const DAY_MS = 86_400_000;
 
 const ISO_DATE = /^(\d{4}-\d\d-\d\d)(?:(T\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d\d:?\d\d)?)?$/;
-/** Clients cannot parse later dates. */
+/** The upper limit for dates. Clients cannot parse later dates. */
 const YEAR_10000 = Date.UTC(10_000, 0);
 
 /**

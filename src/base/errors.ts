@@ -28,7 +28,7 @@ export const accessDenied = (message: string): ServiceError =>
   new ServiceError('AccessDeniedException', message);
 
 /**
- * Creates a refusal that does not reveal whether the resource exists, with the message recorded from AWS KMS.
+ * Creates a refusal that does not reveal whether the resource exists, with the same message as AWS KMS.
  * `resource` is a phrase such as `this resource`.
  */
 export const deniedOrMissing = (callerArn: string, action: string, resource: string): ServiceError =>

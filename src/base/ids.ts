@@ -112,10 +112,13 @@ export function parseKmsArn(text: string): KmsArn | undefined {
   return region && account && { region, account, resource: arn.resource };
 }
 
-/** The Region recorded for events that have none. It is also the clients' default unless `regions` is set. */
+/**
+ * The Region that is recorded for audit events without a Region. It is also the clients' default Region,
+ * unless the server has the setting `regions`.
+ */
 export const HOME_REGION = assertDefined(parseRegion('us-east-1'), 'Region');
 
-/** Returns the prefix of all row ids of an account in a Region. */
+/** Returns the prefix of the ids of all database rows of an account in a Region. */
 export const accountRegionPrefix = ({ account, region }: AccountRegion): string => `${account}/${region}/`;
 
 /** The account that a server creates at its first start. */

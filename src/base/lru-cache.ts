@@ -1,13 +1,14 @@
 /**
  * A cache that evicts the least recently used entries, approximately. Entries are in two generations. A hit
- * in the old one moves the entry to the young one. When the young one has half of the limit, the old one is
- * dropped. So a hit costs one look-up.
+ * in the old one moves the entry to the young one. When the young generation reaches half of the limit, the
+ * old generation is dropped, and the young generation takes its place. So a hit costs one look-up.
  */
 export interface LruLimits<V> {
   /** The most memory that keys and values may take. The newest entry is kept even if it is larger. */
   readonly bytes: number;
   /**
-   * Estimates the bytes that a value keeps alive, for hostile input too. MUST NOT change while it is cached.
+   * Estimates the bytes that a value keeps alive, for hostile input too. The estimate MUST NOT change while
+   * the value is cached.
    */
   readonly sizeOf: (value: V) => number;
   /** The largest number of entries. */

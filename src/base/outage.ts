@@ -6,7 +6,7 @@ import { CodedError } from './errors.ts';
 
 /**
  * The error codes of a full disk: those of errno(3) for no space and an exceeded quota, and `full`, which the
- * database and the journal report.
+ * database and the audit log report.
  */
 const FULL_CODES = new Set<unknown>(['ENOSPC', 'EDQUOT', 'full']);
 /** SQLITE_FULL (sqlite.org/rescode.html). */

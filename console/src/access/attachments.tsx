@@ -7,11 +7,13 @@ import { SelectField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { useIamList } from './iam-list.ts';
 
+/** The user, group or role to which policies are attached. */
 interface Holder {
   readonly kind: 'User' | 'Group' | 'Role';
   readonly name: string;
 }
 
+/** Returns the form properties that attach or detach a policy. */
 function changing(verb: 'Attach' | 'Detach', { kind, name }: Holder, PolicyArn: string) {
   const done = `The policy was ${verb.toLowerCase()}ed.`;
   switch (kind) {
@@ -24,6 +26,7 @@ function changing(verb: 'Attach' | 'Detach', { kind, name }: Holder, PolicyArn: 
   }
 }
 
+/** Describes who is affected when a policy is detached. */
 const affected = ({ kind, name }: Holder): string =>
   ({
     User: `${name}, except through a group`,

@@ -1,6 +1,6 @@
 /**
- * The pages of a user, a group and a role. Each part loads separately, since the caller may be allowed to see
- * only some.
+ * The pages of a user, a group and a role. Each section loads separately, because the signed-in user may have
+ * permission to see only some sections.
  */
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';

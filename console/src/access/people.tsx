@@ -87,7 +87,10 @@ const Readmit = ({ person }: PersonProps) => (
   </ConfirmButton>
 );
 
-/** Repeats RemovePerson until no active key is left, because one call deactivates only a limited number. */
+/**
+ * Repeats RemovePerson until no active access key is left, because one call deactivates only a limited number
+ * of keys.
+ */
 async function removeCompletely(Id: string, Keep: readonly string[]): Promise<void> {
   for (;;) {
     const { Keys } = await lockholm.call('RemovePerson', { Id, Keep });
@@ -125,6 +128,7 @@ function RemovePerson({ person, onClose }: PersonProps & DialogProps) {
 }
 
 interface EffectsProps extends RemovePersonResponse {
+  /** The ids of the access keys that are to stay active. */
   readonly kept: readonly string[];
   readonly onKeep: (kept: readonly string[]) => void;
 }

@@ -10,6 +10,9 @@ import { TextField, useDraft } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { pathOf } from './columns.tsx';
 
+/**
+ * Returns the trust policy, or the reason why the input is invalid. Returns neither while a field is empty.
+ */
 function trustFor(provider: SignInProvider, claim: string, group: string) {
   if (claim === '' || group === '') return {};
   try {

@@ -79,7 +79,8 @@ async function deletionOf(UserName: string) {
 export function DeleteUser({ UserName, onClose }: UserProps & DialogProps) {
   const navigate = useNavigate();
   const { arn } = useIdentity();
-  // Users cannot delete themselves: the first step would end their session and leave the rest undone.
+  // Users cannot delete themselves here, because the first step would end their session and leave the rest
+  // undone.
   const isSelf = arn.includes(':user/') && arn.toLowerCase().endsWith(`/${UserName.toLowerCase()}`);
   const steps = useQuery({
     queryKey: ['deletion', UserName],

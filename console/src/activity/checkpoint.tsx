@@ -1,4 +1,7 @@
-/** A panel that shows the audit log's newest signed checkpoint, and which witnesses have cosigned it. */
+/**
+ * A panel that shows the audit log's newest *checkpoint*, a signed statement of the log's size and Merkle
+ * root. It also shows which *witnesses* (independent services that vouch for the log) have cosigned it.
+ */
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';

@@ -28,6 +28,7 @@ const kinds = [
   { value: 'all', label: 'All events', filter: {} },
 ] as const;
 
+/** The text filters: each one's URL parameter (`name`), and its field in the API's filter (`member`). */
 const texts = [
   { name: 'name', member: 'Name', label: 'Event name', placeholder: 'Decrypt' },
   { name: 'resource', member: 'Resource', label: 'Resource', placeholder: 'ARN or key ID' },
@@ -46,8 +47,8 @@ export function useFilters() {
 }
 
 /**
- * The filter form. The Key use page always shows key usage, so it hides the choice of event kind
- * (`hasKinds`).
+ * The filter form. `hasKinds` shows the choice of event kind, which the Key use page omits because it always
+ * shows key usage.
  */
 export function Filters({ hasKinds }: { readonly hasKinds: boolean }) {
   const [search, setSearch] = useSearchParams();

@@ -14,7 +14,7 @@ import { Time } from '../components/time.tsx';
 import { Filters, HOUR_MS, type Range, useFilters } from './filters.tsx';
 import { Caller, originText, Text } from './log.tsx';
 
-/** Loads the counts of all pages, so that no total is shown too low. */
+/** Loads the counts of events. It follows the API's pagination to the end, so that no total is too low. */
 function useCounts(grouping: Pick<CountEventsRequest, 'Period' | 'ByCaller'>) {
   const { range, filter } = useFilters();
   return useQuery({
@@ -49,6 +49,7 @@ const idOf = ({
     ' ',
   );
 
+/** Adds up the counts of each caller and operation, and sorts them with the most calls first. */
 const byCaller = (counts: readonly EventCount[]): readonly EventCount[] =>
   [...Map.groupBy(counts, idOf).values()]
     .map((same) => ({ ...same.reduce((a, b) => (b.Last > a.Last ? b : a)), Count: total(same) }))
@@ -122,7 +123,7 @@ function Chart({ counts, start, range: { ms, periodMs, label } }: ChartProps) {
       </Box>
     );
   const first = start - (start % periodMs);
-  // The server's clock may be ahead of the browser's.
+  // Extend the chart to the newest event, because the server's clock may be ahead of the browser's.
   const last = counts.reduce((latest, { Last }) => Math.max(latest, Last), start + ms);
   const starts = Array.from(
     { length: Math.floor((last - first) / periodMs) + 1 },

@@ -16,6 +16,7 @@ import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { Time } from '../components/time.tsx';
 import { Filters, useFilters } from './filters.tsx';
 
+/** The number of events that are loaded at a time. */
 const PAGE = 200;
 
 export const Text = ({ children }: { readonly children: ReactNode }) => (
@@ -23,7 +24,8 @@ export const Text = ({ children }: { readonly children: ReactNode }) => (
 );
 
 /**
- * Formats a caller or source address for display. Records name this server's services by AWS's host names.
+ * Formats a caller or source address for display. Audit events name this server's services by AWS's host
+ * names, such as `s3.amazonaws.com`, so those are reworded.
  */
 export const originText = (name = ''): string =>
   addressText(name).replace(/^([a-z0-9]+)\.amazonaws\.com$/, '$1 (this server)');
@@ -127,8 +129,8 @@ export function LogPage() {
 }
 
 /**
- * Shows an event's record unchanged, because it is evidence. Misleading AWS terms in it get an explanation
- * instead.
+ * Shows an event's JSON unchanged, because it is evidence. If the JSON names AWS for an action of this
+ * server, a note above it explains that.
  */
 function EventRecord({ event }: { readonly event: LogEvent }) {
   const record = <CodeBlock name="record">{JSON.stringify(JSON.parse(event.Record), null, 2)}</CodeBlock>;

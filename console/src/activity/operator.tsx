@@ -1,6 +1,6 @@
 /**
- * The Operator actions page, which shows legal orders and the operator's approved actions on the account,
- * with their approvers.
+ * The Operator actions page. It shows the legal orders that concern the account, and the operator's actions
+ * that needed multi-party approval, with the *custodians* who approved them.
  */
 import Alert from '@cloudscape-design/components/alert';
 import Box from '@cloudscape-design/components/box';
@@ -20,6 +20,7 @@ import { Time } from '../components/time.tsx';
 import { Checkpoint } from './checkpoint.tsx';
 import { Text } from './log.tsx';
 
+/** The indicator and label for each state of the review that follows an approved action. */
 const reviews: Readonly<Record<ReviewStatus, readonly [StatusIndicatorProps.Type, string]>> = {
   open: ['pending', 'Open'],
   overdue: ['warning', 'Overdue'],
@@ -101,6 +102,7 @@ export function OperatorPage() {
   );
 }
 
+/** Whether the action disclosed data under this legal order. */
 const produces = ({ Operation, Statement }: OperatorAction, order: string): boolean =>
   Operation === 'ProduceOrder' && JSON.parse(Statement).input.OrderId === order;
 

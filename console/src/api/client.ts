@@ -20,6 +20,7 @@ export interface Client<M extends Model> {
   command<N extends NameIn<M>>(name: N, input: InputOf<M, N>): string;
 }
 
+/** The definition of a service, from which `createClient` builds its client. */
 interface ServiceFacts<M extends Model> {
   readonly name: string;
   /** The service's name in the `aws` command, if it differs. */

@@ -5,6 +5,7 @@
 import type { Shape, StructureShape } from '../../../src/base/aws/shape.ts';
 import { children, childText } from './xml.ts';
 
+/** The two variants of AWS's form and XML protocol: that of IAM and STS, and that of EC2. */
 export type Dialect = 'query' | 'ec2';
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -39,7 +39,8 @@ export const lockholmCommand = (command: string, argument: string): string =>
   `lockholm ${command} --region ${quote(region.get())} ${argument.startsWith('-') ? '-- ' : ''}${quote(argument)}`;
 
 /**
- * If the server runs from a Git clone, prefixes the commands with the line that puts `lockholm` on the PATH.
+ * Returns commands that are ready to paste. If the server runs from a Git clone, they are preceded by the
+ * line that puts `lockholm` on the PATH.
  */
 export const runnable = (commands: string): string => [server.exports ?? [], commands].flat().join('\n');
 
@@ -51,7 +52,8 @@ const isExpanded = (value: unknown): boolean =>
   typeof value === 'string' && /^(?:fileb?|https?):\/\//.test(value);
 
 /**
- * Returns the options for an operation's input. Bytes and secrets are never shown: their option names a file.
+ * Returns the options for an operation's input. Bytes and secrets are never shown: the option for such a
+ * value names a file instead.
  */
 export function optionsOf(shape: StructureShape, input: unknown): CommandOptions {
   const options: Record<string, unknown> = {};

@@ -7,7 +7,7 @@ import { useEffect, useEffectEvent, useMemo } from 'react';
 import type { InputOf, Model, NameIn, OutputOf } from '../../../src/base/aws/shapes/operation-model.ts';
 import type { Client } from './client.ts';
 
-/** Makes one call. For anything else, use `useQuery` of TanStack Query. */
+/** Loads the result of one API call. For anything else, use `useQuery` of TanStack Query. */
 export function useCall<M extends Model, N extends NameIn<M>>(
   client: Client<M>,
   name: N,

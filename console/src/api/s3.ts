@@ -54,7 +54,8 @@ export async function sendToS3(request: S3Request, options?: CallOptions): Promi
 
 function pathOf({ bucket = '', key, query = {} }: S3Request): string {
   const segments = [bucket, ...(key?.split('/') ?? [])];
-  // Browsers resolve these segments, even if they are escaped, so the request would reach another object.
+  // Refuse `.` and `..`. Browsers resolve these segments, even if they are escaped, so the request would
+  // reach another object.
   if (segments.some((segment) => segment === '.' || segment === '..'))
     throw new Error(
       'A browser cannot address a key that has "." or ".." between slashes. Use the aws command.',

@@ -24,7 +24,7 @@ export const region = createStore(initialRegion);
 
 export const useRegion = (): string => useStore(region);
 
-/** Returns the signed-in principal. Pages are only rendered while there is one. */
+/** Returns the signed-in principal. Pages are only rendered while a user is signed in. */
 export function useIdentity(): Pick<Session, 'account' | 'arn'> {
   const { account = '', arn = '' } = useStore(session) ?? {};
   return { account, arn };

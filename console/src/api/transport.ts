@@ -20,7 +20,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   /** Extra headers for the request. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Replaces the credentials of the session, while signing in. `none` sends the request unsigned. */
+  /** Credentials to use instead of the session's, during sign-in. `none` sends the request unsigned. */
   readonly credentials?: Credentials | 'none';
 }
 
@@ -72,7 +72,7 @@ async function sendAs(
   return response;
 }
 
-/** The response to HEAD has no body, so its status must name the error. */
+/** Error codes by HTTP status, for responses to HEAD, which have no body. */
 const codesByStatus: Readonly<Record<number, string>> = { 403: 'Forbidden', 404: 'NotFound' };
 
 async function errorOf(response: Response): Promise<ApiError> {

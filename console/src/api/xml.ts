@@ -9,7 +9,10 @@ declare const trustedTypes:
     }
   | undefined;
 
-/** DOMParser requires a trusted type even for XML. The nodes that it returns never enter the page. */
+/**
+ * A Trusted Types policy that passes text through, because DOMParser requires a trusted type even for XML.
+ * That is safe, because the parsed nodes never enter the page.
+ */
 const policy =
   typeof trustedTypes === 'undefined'
     ? undefined
@@ -29,7 +32,7 @@ export const children = (parent: Element | undefined, ...path: readonly string[]
 export const childText = (parent: Element | undefined, ...path: readonly string[]): string | undefined =>
   children(parent, ...path)[0]?.textContent;
 
-/** An array repeats its element, and undefined omits it. */
+/** The content of an XML element. An array repeats the element, and undefined omits it. */
 export type XmlValue =
   | string
   | number

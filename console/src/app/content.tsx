@@ -25,7 +25,8 @@ export const SkipButton = () => (
 export function Content({ children }: { readonly children: ReactNode }) {
   const { pathname, search } = useLocation();
   const type = useNavigationType();
-  // Other parameters, such as filters, change the state of the same page.
+  // A page is identified by its path and by `subject`, the resource of a custody page. Other parameters, such
+  // as filters, change the state of the same page.
   const page = `${pathname} ${new URLSearchParams(search).get('subject')}`;
   const shown = useRef(page);
   useEffect(() => {

@@ -4,6 +4,7 @@ import { createStore } from '../api/store.ts';
 
 const KEY = 'lockholm.mode';
 const system = matchMedia('(prefers-color-scheme: dark)');
+/** Whether dark mode is selected, by the user or else by the system. */
 const isWanted = (): boolean => (localStorage.getItem(KEY) ?? (system.matches ? 'dark' : 'light')) === 'dark';
 
 export const isDark = createStore(isWanted());

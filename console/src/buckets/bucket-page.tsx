@@ -26,6 +26,7 @@ import {
 import { Objects } from './objects.tsx';
 import { RekeyButton } from './rekey.tsx';
 
+/** The explanation of which objects the default encryption applies to. */
 const SCOPE = 'It applies to new objects whose upload names no other key. Existing objects keep their keys.';
 
 export function BucketPage() {
@@ -86,8 +87,8 @@ function EditEncryption({
 }: DialogProps & { readonly bucket: string; readonly stored: Encryption }) {
   const [draft, change] = useDraft(stored);
   async function save(): Promise<void> {
-    // The form does not show the blocked encryption types, so reload them to avoid undoing a concurrent
-    // change.
+    // The form does not show the bucket's blocked encryption types (such as SSE-C), so reload them to avoid
+    // undoing a concurrent change.
     const { blockedTypes } = await getEncryption(bucket);
     await putEncryption(bucket, { ...draft, blockedTypes });
     notify('The default encryption was saved.');

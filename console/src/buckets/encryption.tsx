@@ -14,10 +14,16 @@ const DSSE_KMS = 'aws:kms:dsse';
 
 export interface Encryption {
   readonly algorithm: string;
-  /** Undefined selects the AWS managed key. */
+  /**
+   * The KMS key. Undefined selects the AWS managed key, and an empty string means that the user has yet to
+   * enter a key.
+   */
   readonly key: string | undefined;
   readonly hasBucketKey: boolean;
-  /** The form does not edit these, but must send them back, since a request replaces the whole rule. */
+  /**
+   * The encryption types that the bucket refuses, such as SSE-C. The form does not edit these, but must send
+   * them back, because a request replaces the whole configuration.
+   */
   readonly blockedTypes: readonly string[];
 }
 

@@ -76,7 +76,8 @@ function ObjectKey({ bucket, name }: { readonly bucket: string; readonly name: s
       };
     },
   });
-  // S3 refuses HeadObject without the client's key, and that response has no body to give the reason.
+  // Status 400 probably means SSE-C: S3 refuses HeadObject without the customer's key, and the response has
+  // no body with the reason.
   if (query.error instanceof ApiError && query.error.status === 400)
     return 'Not shown: probably a customer-provided key (SSE-C)';
   return <LoadedCell query={query}>{(encryption) => <EncryptionKey of={encryption} />}</LoadedCell>;

@@ -20,7 +20,7 @@ import { notify, warn } from '../components/notifications.tsx';
 import { useCustody } from '../custody/queries.ts';
 import { KeyField } from '../keys/key-field.tsx';
 
-/** Matches a complete key or alias ARN, so that one which is still being typed is not previewed. */
+/** Matches a complete key or alias ARN, so that no preview is requested while the user is still typing. */
 const KEY_ARN = /:(?:key\/[\w-]{36}|alias\/[\w/-]+)$/;
 
 interface RekeyProps {
@@ -87,7 +87,10 @@ function RekeyDialog({ name, needsKey, onClose }: RekeyProps & DialogProps) {
   );
 }
 
-/** Shows who would lose access under the key, and for whom the custody answer would get worse. */
+/**
+ * Shows who would lose access under the new key, and who would become more able to read the data, according
+ * to the custody report.
+ */
 function Preview({ name, keyArn }: { readonly name: string; readonly keyArn: string }) {
   const { data, error } = useCustody('PreviewRekey', previewRequest(name, keyArn));
   if (error)
@@ -112,6 +115,7 @@ function Preview({ name, keyArn }: { readonly name: string; readonly keyArn: str
   );
 }
 
+/** Returns the function that re-encrypts one page of object versions. */
 const pagesOf =
   (name: string, key: string | undefined, signal: AbortSignal): RequestPage =>
   async (marker) => {

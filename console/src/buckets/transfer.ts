@@ -37,8 +37,8 @@ export async function upload(
   const type = { 'content-type': file.type || 'application/octet-stream' };
   const condition: S3Request['headers'] = mayReplace ? {} : { 'if-none-match': '*' };
   const exists = new Error(`${object.key} exists already. Rename the file, or choose to replace the object.`);
-  // S3 checks the condition only after the last part, so check early too. HEAD needs read permission, so
-  // ignore its failure.
+  // For a multipart upload, check first whether the object exists, because S3 checks the condition only after
+  // the last part. HEAD needs read permission, so ignore its failure.
   if (
     !mayReplace &&
     file.size > PART_BYTES &&
@@ -61,6 +61,7 @@ async function uploadParts(
   { type, condition }: Record<'type' | 'condition', Readonly<Record<string, string>>>,
   transfer: Transfer,
 ): Promise<void> {
+  // Options without the abort signal, for the calls that must complete even after a cancellation.
   const uncancelled = { region: transfer.region };
   const headers = { ...type, 'x-amz-checksum-algorithm': 'SHA256' };
   const { xml } = await s3({ ...object, method: 'POST', query: { uploads: '' }, headers }, uncancelled);

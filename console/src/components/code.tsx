@@ -5,7 +5,10 @@ import CopyToClipboard from '@cloudscape-design/components/copy-to-clipboard';
 import ExpandableSection from '@cloudscape-design/components/expandable-section';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 
-/** A command or a document, with a button that copies it. `name` says what it is: `command`. */
+/**
+ * A command or a document, with a button that copies it. `name` is the noun for the button's label, such as
+ * `command`.
+ */
 export const CodeBlock = ({ name, children }: { readonly name: string; readonly children: string }) => (
   <SpaceBetween size="xs">
     <pre className="code-block">
@@ -20,7 +23,7 @@ export const CodeBlock = ({ name, children }: { readonly name: string; readonly 
   </SpaceBetween>
 );
 
-/** The commands that do what a form does. */
+/** Shows the commands that have the same effect as a form. */
 export const EquivalentCommand = ({ command }: { readonly command: string | readonly string[] }) => (
   <ExpandableSection headerText="Equivalent aws command">
     <CodeBlock name="command">{[command].flat().join('\n')}</CodeBlock>

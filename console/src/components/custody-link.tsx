@@ -1,6 +1,6 @@
 /**
- * A button and a table column that link to a resource's custody page ("Who could read it?"). The resource, or
- * subject, is named as in `lockholm custody report`.
+ * A button and a table column that link to a resource's custody page ("Who could read it?"). `subject` names
+ * the resource, in the same way as in `lockholm custody report`.
  */
 import { custodyPath } from '../custody/question.ts';
 import { Link, LinkButton } from './link.tsx';

@@ -42,7 +42,10 @@ export function DialogButton({
 
 type Change = Pick<ActionFormProps, 'command' | 'onSubmit'>;
 
-/** Returns the `command` and `onSubmit` of a form that makes one call, so that they cannot differ. */
+/**
+ * Returns the `command` and `onSubmit` of a form that makes one call, so that the command that is shown
+ * always matches the call.
+ */
 export const calling = <M extends Model, N extends NameIn<M>>(
   client: Client<M>,
   name: N,

@@ -55,7 +55,7 @@ function useFormParts({
       }}
       onSubmit={(event) => {
         event.preventDefault();
-        // React would pass the event of a dialog to the form that opened it.
+        // Otherwise React would pass a dialog's submit event on to the form that opened the dialog.
         event.stopPropagation();
         if (!disabled && !isPending) mutate();
       }}

@@ -1,4 +1,4 @@
-/** Links within the console. Their paths omit the Region: `/keys`. */
+/** Links within the console. Their paths omit the Region, as in `/keys`. */
 import CloudscapeButton, { type ButtonProps } from '@cloudscape-design/components/button';
 import CloudscapeLink, { type LinkProps } from '@cloudscape-design/components/link';
 import { useHref, useNavigate } from 'react-router';

@@ -6,7 +6,7 @@ import Input from '@cloudscape-design/components/input';
 export type Pair = readonly [key: string, value: string];
 
 interface PairsFieldProps {
-  /** What one pair is called: `Tag`. */
+  /** The noun for one pair, such as `Tag`. */
   readonly name: string;
   readonly pairs: readonly Pair[];
   readonly onChange: (pairs: readonly Pair[]) => void;

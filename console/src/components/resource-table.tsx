@@ -16,24 +16,26 @@ import type { List } from '../api/queries.ts';
 import { ErrorAlert } from './error-alert.tsx';
 
 export interface Column<Item> {
-  /** Unique in its table. */
+  /** The column's heading, which must be unique in its table. */
   readonly header: string;
   /**
    * The value to sort by, and to search if it is a string. It is also displayed, unless the column has a
    * `cell`.
    */
   readonly value?: (item: Item) => string | number | undefined;
-  /** Called for visible rows only, so its component may load the details of its row. */
+  /**
+   * Renders the cell. It is called for visible rows only, so its component may load the details of its row.
+   */
   readonly cell?: (item: Item) => ReactNode;
 }
 
 export interface ResourceTableProps<Item> {
-  /** In the plural: `Users`. */
+  /** The table's heading, in the plural, such as `Users`. */
   readonly title: string;
   readonly description?: ReactNode;
   readonly list: List<Item>;
   readonly columns: readonly Column<Item>[];
-  /** Unique in the list. Screen readers use it as the name of the row. */
+  /** Returns an id that is unique in the list. Screen readers use it as the name of the row. */
   readonly idOf: (item: Item) => string;
   /** Shown if the list has no items. */
   readonly empty: ReactNode;

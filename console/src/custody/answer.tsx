@@ -1,6 +1,6 @@
 /**
- * Shows the answer to one custody question ("can this party read this data?"): the verdict, the recommended
- * next step, and the access path as a diagram.
+ * Shows the answer to one custody question ("can this person, company or government read this data?"): the
+ * verdict, the recommended next step, and the access path as a diagram.
  */
 
 import Box from '@cloudscape-design/components/box';
@@ -17,6 +17,7 @@ import { RekeyStep } from '../buckets/rekey.tsx';
 import { PathDiagram, Steps } from './diagram.tsx';
 import { Sentences, type Tone } from './verdict.tsx';
 
+/** The labels for the three kinds of access, by their letters in the API. */
 const questions: Readonly<Record<Question, string>> = {
   M: 'Obtain the key',
   U: 'Use the key',
@@ -25,11 +26,12 @@ const questions: Readonly<Record<Question, string>> = {
 
 interface AnswerProps {
   readonly answer: AskCustodyResponse;
+  /** The colour of the verdict. By default it follows the answer. */
   readonly tone?: Tone;
 }
 
 interface PanelProps extends AnswerProps {
-  /** A caption that names the party and the data. */
+  /** A caption that names the potential reader and the data. */
   readonly about: string;
   /** A link or button below the path. */
   readonly action?: ReactNode;
@@ -81,7 +83,7 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
   );
 }
 
-/** The proof of an answer, as a picture and step by step. */
+/** Shows the access path behind an answer, as a diagram and as numbered steps. */
 export function Proof({ answer: { Diagrams = [], Notes }, tone }: AnswerProps) {
   const [chosen, choose] = useState<string>();
   const diagram = Diagrams.find(({ Question }) => Question === chosen) ?? Diagrams[0];
@@ -115,6 +117,9 @@ export function Proof({ answer: { Diagrams = [], Notes }, tone }: AnswerProps) {
   );
 }
 
+/**
+ * Precedes a `lockholm` command with the line that puts it on the PATH, if the server runs from a Git clone.
+ */
 const withExports = (step: string) =>
   server.exports && step.startsWith('lockholm ') ? [server.exports, step] : [step];
 

@@ -1,6 +1,6 @@
 /**
- * Draws the access path behind a custody answer: the steps by which a party could reach the data. layout.ts
- * computes the positions.
+ * Draws the access path behind a custody answer: the steps by which an *actor*, such as the operator or a
+ * government, could reach the data. layout.ts computes the positions.
  */
 
 import Icon, { type IconProps } from '@cloudscape-design/components/icon';
@@ -21,6 +21,7 @@ const kinds: Readonly<Record<NodeKind, { icon: IconProps.Name; caption: string }
   data: { icon: 'file', caption: 'Data' },
 };
 
+/** Returns the diagram's nodes that are shown as numbered steps: those with a reason. */
 const stepsOf = ({ Nodes }: Diagram): readonly DiagramNode[] =>
   Nodes.filter(({ Because }) => Because.length > 0);
 
@@ -78,6 +79,10 @@ export function PathDiagram({ diagram, tone }: DiagramProps) {
   );
 }
 
+/**
+ * Returns a node's CSS classes. `helper` marks a person whose cooperation the actor needs, and `cut` a step
+ * at which the path can be stopped.
+ */
 function lookOf({ Kind, IsReached, CutBy }: DiagramNode, { Level }: Diagram): string {
   if (Kind === 'actor' || Kind === 'data') return Kind;
   if (Kind === 'party' && !IsReached && Level === 'only-through') return 'helper';
@@ -146,8 +151,8 @@ function Edges({ placement, isUnknown }: { readonly placement: Placement; readon
 }
 
 /**
- * The numbered steps of a diagram, each with the facts that allow it. Their basis is shown if `withBasis` is
- * set.
+ * The numbered steps of a diagram, each with the facts that make it possible. The evidence for each fact is
+ * shown if `withBasis` is set.
  */
 export function Steps({ diagram, withBasis }: { readonly diagram: Diagram; readonly withBasis: boolean }) {
   return (

@@ -1,7 +1,7 @@
 /**
  * The table that compares encryption options ("ways" in the code). Each row is an option, each column a
- * party, and each cell shows whether that party could read the data. Rows are grouped by where the key is
- * stored, and equal cells within a group are merged.
+ * *party* (such as the operator or a government), and each cell shows whether that party could read the data.
+ * Rows are grouped by where the key is stored, and equal cells within a group are merged.
  */
 import Popover from '@cloudscape-design/components/popover';
 import { Fragment } from 'react';
@@ -20,7 +20,10 @@ const dollars = new Intl.NumberFormat('en', {
 
 export const PRICES = 'Lockholm charges nothing. The prices are what AWS would charge each month.';
 
-/** Returns the option's monthly price on AWS. AWS has no equivalent of `own-server`. */
+/**
+ * Returns the option's monthly price on AWS. Returns an empty string for running your own server, which has
+ * no equivalent on AWS.
+ */
 const priceOf = ({ Id, MonthlyCents }: EncryptionWay): string =>
   Id === 'own-server' ? '' : `${dollars.format(MonthlyCents / 100)} on AWS`;
 
@@ -116,7 +119,7 @@ export function OptionTable({ comparison: { Parties, Ways }, choice }: OptionTab
   );
 }
 
-/** Renders the heading of the group that begins with an encryption option, if there is one. */
+/** Renders the heading of the group that begins with the option `before`, if a group begins there. */
 function GroupHeading({ before, columns }: { readonly before: WayId; readonly columns: number }) {
   const group = optionGroups[before];
   return (
@@ -139,6 +142,9 @@ const Line = ({ text, price }: { readonly text: string; readonly price: string }
   </span>
 );
 
+/**
+ * An option's name, as a link to the page that sets it up, or as a button that shows the commands for that.
+ */
 function WayStart({ way: { Id, Name, Steps } }: { readonly way: EncryptionWay }) {
   const start = starts[Id];
   return start ? (

@@ -17,6 +17,7 @@ import { capitalize } from './verdict.tsx';
 
 import './findings.css';
 
+/** How many resources a finding lists at first, and how many more each click adds. */
 const FIRST_NAMES = 3;
 const MORE_NAMES = 100;
 
@@ -35,7 +36,7 @@ export function mergeFindings(pages: readonly ListCustodyFindingsResponse[]): re
 
 interface FindingProps {
   readonly finding: Finding;
-  /** The names to show, by the full names of subjects. */
+  /** The short display names of resources, by their full names. */
   readonly labels: ReadonlyMap<string, string>;
 }
 

@@ -6,14 +6,20 @@ import { Graph, layout } from '@dagrejs/dagre';
 import type { Diagram, DiagramNode } from '../api/lockholm.ts';
 
 export const NODE_WIDTH = 136;
-/** Below the minimum the text is too small, so the path runs downwards instead. */
+/**
+ * The limits for scaling the diagram. If it would fit only below the minimum, its text would be too small, so
+ * the path runs downwards instead.
+ */
 const MIN_SCALE = 0.72;
 const MAX_SCALE = 1.1;
 
 interface Edge {
   readonly from: string;
   readonly to: string;
-  /** `barrier` joins an actor to a path that it cannot enter. */
+  /**
+   * `reached` leaves a step that the actor (the potential reader) can take, and `unreached` a step that it
+   * cannot. `barrier` joins the actor to a path that it cannot enter.
+   */
   readonly kind: 'reached' | 'unreached' | 'barrier';
 }
 
@@ -97,8 +103,8 @@ function placeInDirection(
 }
 
 /**
- * Straightens a route. Its second and its last but one point are beside the first and the last node that it
- * passes.
+ * Straightens the route of an edge where it passes other nodes. The second point is beside the first of those
+ * nodes, and the second-to-last point is beside the last, so the straight part is extended beyond both.
  */
 function bypass(points: readonly Point[], isAcross: boolean): readonly Point[] {
   const first = points[1];

@@ -7,11 +7,12 @@ import { type List, useList } from '../api/queries.ts';
 
 type Model = typeof import('../../../src/base/aws/shapes/lockholm.ts');
 
+/** The most recent query, after which the next query starts. */
 let last: Promise<unknown> = Promise.resolve();
 
 /**
  * Sends custody queries one at a time. The server accepts only two at once per account, and an aborted query
- * would still occupy its slot.
+ * would still count towards that limit.
  */
 function callInTurn<N extends NameIn<Model>>(name: N, input: InputOf<Model, N>, signal: AbortSignal) {
   const result = last.then((): Promise<OutputOf<Model, N>> => {
@@ -35,7 +36,7 @@ export const useCustody = <N extends NameIn<Model>>(name: N, input: InputOf<Mode
     gcTime,
   });
 
-/** Loads all pages of the account's subjects and findings. */
+/** Loads all pages of the account's resources with their custody answers, and of the report's findings. */
 export const useFindingPages = (): List<model.ListCustodyFindingsResponse> =>
   useList(
     ['custody-findings'],

@@ -1,12 +1,13 @@
 /**
  * Stores the question of a custody page in the URL, so that the page can be shared. A question consists of a
- * resource (`subject`), a party (`who`) and any simulated changes (`supposed`).
+ * resource (`subject`), a potential reader (`who`) and any simulated changes (`supposed`).
  */
 import { useSearchParams } from 'react-router';
 import type { WhatIf } from '../api/lockholm.ts';
 
 export const parents = [{ text: 'Your keys and data', path: '/custody' }];
 
+/** The changes that can be simulated, with their labels. */
 export const changes = {
   'own-hsms': 'HSMs on another machine of mine',
   disconnected: 'Key store disconnected',
@@ -18,7 +19,7 @@ export const allChanges = Object.keys(changes) as readonly Change[];
 
 export interface Question {
   readonly subject: string;
-  /** Empty until a party is chosen. */
+  /** The potential reader, such as the operator. It is empty until the user has chosen one. */
   readonly who: string;
   readonly supposed: readonly Change[];
 }
@@ -42,7 +43,7 @@ const searchOf = ({ subject = '', who = '', supposed = [] }: Partial<Question>) 
 
 export const custodyPath = (question: Partial<Question>): string => `/custody?${searchOf(question)}`;
 
-/** Returns the members that AskCustody and DescribeCustody share. */
+/** Returns the input fields that AskCustody and DescribeCustody share. */
 export const inputOf = ({ subject, supposed }: Omit<Question, 'who'>) => ({
   Subject: subject,
   WhatIf: supposed.filter((change) => change !== 'stopped'),

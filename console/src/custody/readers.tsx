@@ -1,6 +1,6 @@
 /**
- * A grid of the parties that might read a resource, each with its custody answer. Selecting a party shows the
- * details.
+ * A grid of the *parties* (people, companies and governments) that might read a resource, each with its
+ * custody answer. Selecting a party shows the details.
  */
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
@@ -19,6 +19,7 @@ interface ReadersProps {
   readonly today: readonly Reader[];
   /** Set while the answers belong to an earlier question. They are then hidden. */
   readonly isStale: boolean;
+  /** The selected party. */
   readonly who: string;
   readonly onChoose: (who: string) => void;
 }

@@ -33,6 +33,7 @@ import {
 } from './verdict.tsx';
 import './report.css';
 
+/** The most resources that are named in one row or finding. */
 const MAX_NAMES = 5;
 /** The most findings that are explained in full. Each one needs another query. */
 const MAX_EXPLAINED = 8;
@@ -74,7 +75,8 @@ interface ReportProps {
 function Report({ comparison, pages, time }: ReportProps) {
   const { account } = useIdentity();
   const { subjects, parties, labels, findings, warnings, omitted } = useAccount(pages);
-  // An S3 root only repeats the answers for its buckets.
+  // Group the resources that have the same answers. Leave out S3's own root key (`s3-root`), whose answers
+  // only repeat those of its buckets.
   const alike = Map.groupBy(
     subjects.filter(({ Kind }) => Kind !== 's3-root'),
     ({ About, Readers }) => JSON.stringify([About, Readers]),
@@ -140,6 +142,7 @@ function Report({ comparison, pages, time }: ReportProps) {
         )}
         {findings.map(({ Title, Text, Actor, Subjects }, index) => {
           const names = Subjects.map((name) => labels.get(name) ?? name);
+          // Explain each combination of reader and resource only once.
           const isNew =
             findings.findIndex((each) => each.Actor === Actor && each.Subjects[0] === Subjects[0]) === index;
           return (

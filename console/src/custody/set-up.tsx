@@ -1,6 +1,6 @@
 /**
- * The form on the home page that asks who runs the server, on whose machine, and in which jurisdiction. Until
- * they are saved, the answers only affect a preview.
+ * The form on the home page that asks who runs the server, on whose machine, and in which jurisdiction. The
+ * custody report depends on these answers. Until they are saved, they only affect a preview.
  */
 import FormField from '@cloudscape-design/components/form-field';
 import Select, { type SelectProps } from '@cloudscape-design/components/select';
@@ -14,6 +14,7 @@ import {
 } from '../../../src/custody/set-up-text.ts';
 import type { SetUp } from '../api/lockholm.ts';
 
+/** The options for the choice of a jurisdiction. */
 const laws: readonly SelectProps.Option[] = allJurisdictions
   .toSorted((a, b) => lawName(a).localeCompare(lawName(b)))
   .map((law) => ({ value: law, label: jurisdictionListText([law]), filteringTags: [lawName(law)] }));

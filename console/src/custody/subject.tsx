@@ -1,6 +1,6 @@
 /**
- * The custody page of one key, bucket, object or volume. It shows which parties could read the resource and
- * how, and lets the user simulate changes.
+ * The custody page of one key, bucket, object or volume. It shows which people, companies and governments
+ * could read the resource and how, and lets the user simulate changes.
  */
 import Alert from '@cloudscape-design/components/alert';
 import Container from '@cloudscape-design/components/container';
@@ -43,8 +43,8 @@ export function SubjectPage() {
 }
 
 /**
- * The page for an empty bucket. The server returns an error for it, but users often ask right after creating
- * one.
+ * The page for an empty bucket. The server returns an error for such a bucket, but users often ask right
+ * after creating one, so the page explains what to do.
  */
 const EmptyBucketPage = ({ bucket }: { readonly bucket: string }) => (
   <Page title={`Who can read s3://${bucket} without your cooperation?`} parents={parents}>
@@ -58,15 +58,18 @@ const EmptyBucketPage = ({ bucket }: { readonly bucket: string }) => (
   </Page>
 );
 
+/** The body of the page. `today` has the answers without any simulated change. */
 function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
   const [question, change] = useQuestion();
   const { supposed } = question;
+  // The default is the first listed reader or, failing that, external principals.
   const who = question.who || (today.Readers[0]?.Actor ?? 'strangers');
   const asked = useCustody('AskCustody', { ...inputOf(question), Who: who, WithDiagrams: true });
   const described = useCustody('DescribeCustody', inputOf(question));
   const headline = useRef<HTMLDivElement>(null);
   const { Readers: readers } = described.data ?? today;
   const reader = readers.find(({ Actor }) => Actor === who);
+  // Access by the account's own side is not a risk, so it gets a neutral colour.
   const yours = reader?.Group === 'yours' && { tone: toneOf(reader) };
   function choose(next: string): void {
     change({ who: next });
@@ -133,10 +136,12 @@ function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
   );
 }
 
+/** Lists the changes that are being simulated. */
 const Supposed = ({ all }: { readonly all: readonly string[] }) => (
   <Alert header="This is a simulation. Nothing has been changed.">{all.join(' ')}</Alert>
 );
 
+/** Returns the titled lists of evidence behind the answers, without the empty lists. */
 const basisOf = ({ Exposures, Declared }: DescribeCustodyResponse) =>
   Object.entries({
     'Who could have copied the key': Exposures,

@@ -1,6 +1,7 @@
 /**
- * The page "Your keys and data". It lists the account's keys and data with the custody answers of the main
- * parties, and the report's findings.
+ * The page "Your keys and data". It lists the account's keys and data with the custody report's answer for
+ * each of the main *parties* (potential readers, such as the operator or a government), and the report's
+ * findings.
  */
 import Alert from '@cloudscape-design/components/alert';
 import Button from '@cloudscape-design/components/button';
@@ -21,9 +22,10 @@ import { useFindingPages } from './queries.ts';
 import { custodyPath, useQuestion } from './question.ts';
 import { capitalize, Palette, RowVerdicts, Sentences, Verdict, Warnings } from './verdict.tsx';
 
+/** The most resources that are listed as not evaluated. */
 const MAX_OMITTED = 20;
 
-/** Joins the pages of the account's subjects and findings. */
+/** Joins the pages of the account's resources (*subjects*) and findings. */
 export function useAccount(pages: List<ListCustodyFindingsResponse>) {
   return useMemo(() => {
     const subjects = pages.items.flatMap(({ Subjects }) => Subjects);

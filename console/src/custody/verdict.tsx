@@ -11,11 +11,12 @@ import type { Level, Rating, Reader } from '../api/lockholm.ts';
 import './custody.css';
 
 /**
- * The CSS class that colours an answer. Access by the account's own side is not a risk, so it has the
+ * The CSS class that colours an answer. Access by the account's own people is not a risk, so it has the
  * separate class `yours`.
  */
 export type Tone = Level | 'yours';
 
+/** The icon for each answer. `for-ever` is "Yes, permanently", and `for-now` is "Yes, until revoked". */
 export const icons: Readonly<Record<Level, IconProps.Name>> = {
   'for-ever': 'key',
   'for-now': 'unlocked',
@@ -50,8 +51,8 @@ export const Verdict = ({ rating: { Level, Answer }, tone = Level }: VerdictProp
 );
 
 /**
- * The answers of one row. On a narrow screen, they replace the parties' columns of a table within
- * `.by-party`.
+ * Lists the answers of one table row, one for each potential reader. On a narrow screen, this list replaces
+ * the readers' columns in a table with the class `by-party`.
  */
 export const RowVerdicts = ({
   all,

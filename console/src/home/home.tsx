@@ -1,6 +1,6 @@
 /**
- * The home page. It compares the encryption options by which parties could read the data, and explains the
- * selected answer.
+ * The home page. It compares the encryption options, by showing who could read the data with each option, and
+ * explains the selected answer.
  */
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
@@ -38,6 +38,7 @@ export default function HomePage() {
 }
 
 interface ScreenProps {
+  /** The comparison for the deployment as the operator has declared it. */
   readonly declared: CompareEncryptionResponse;
   readonly refetch: () => Promise<unknown>;
 }
@@ -83,6 +84,7 @@ function Comparison({
   }
   const { Actor: who = '', Name: name = '' } = Parties[chosen.column] ?? {};
   const { Subject = '', Name: way = '' } = Ways[chosen.row] ?? {};
+  // The number of further options whose cells are merged with the selected cell.
   const below = rowSpanOf(Ways, chosen.row, chosen.column) - 1;
   const others = below === 0 ? '' : ` and the ${below === 1 ? 'option' : `${below} options`} below it`;
   const asked = useCustody('AskCustody', { Who: who, Subject, SetUp: setUp, WithDiagrams: true });

@@ -17,7 +17,9 @@ import { CodeBlock } from '../components/code.tsx';
 import { ErrorAlert } from '../components/error-alert.tsx';
 
 interface KeepProps {
+  /** The comparison for the deployment as the operator has declared it. */
   readonly declared: CompareEncryptionResponse;
+  /** The user's unsaved answers about the deployment. */
   readonly answers: SetUp;
   /** Drops the answers, and shows what is declared now. */
   readonly reload: () => Promise<void>;
@@ -87,6 +89,7 @@ function declareCommand(setUp: SetUp, account: string): string | undefined {
     RunBy === 'you'
       ? [account === FIRST_ACCOUNT ? 'yes' : account, ...option('--law', YourLaws)]
       : ['no', ...option('--law', OperatorLaws), ...option('--law', YourLaws, `${account}=`)];
+  // The first value is the answer to `--provider` for a machine that the operator owns.
   const machine = Machine === 'own' ? ['nobody'] : [Host, ...option('--provider-law', HostLaws)];
   return ['lockholm', 'custody', 'declare', '--self-hosted', ...runner, '--provider', ...machine]
     .map(quoteForShell)

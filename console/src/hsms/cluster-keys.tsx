@@ -1,6 +1,7 @@
 /**
  * The key panels on an HSM cluster's page. The server can list only the keys that KMS uses and the keys that
- * were exported or imported. For the keys of HSM users, the page shows commands instead.
+ * were exported or imported. For the keys of the HSMs' own users ("crypto users"), the page shows commands
+ * instead.
  */
 import Alert from '@cloudscape-design/components/alert';
 import Box from '@cloudscape-design/components/box';
@@ -71,7 +72,10 @@ export function StoreKeys({ storeId }: { readonly storeId: string }) {
   );
 }
 
-/** A subject of the custody report (schemas/custody-report.json). Those that it omits have only a name. */
+/**
+ * A resource in the custody report (schemas/custody-report.json). For resources that it has not evaluated,
+ * the report has only the name.
+ */
 interface Subject {
   readonly name: string;
 }

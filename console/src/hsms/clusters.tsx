@@ -20,6 +20,7 @@ import { Cost } from './cost.tsx';
 import { ClusterLink, CreateStoreButton, KeyStoreTable } from './key-stores.tsx';
 import { useKeyStores } from './queries.ts';
 
+/** Whether the cluster or one of its HSMs is changing its state. */
 const isBusy = (cluster: Cluster): boolean =>
   [cluster, ...(cluster.Hsms ?? [])].some((each) => isChanging(each.State));
 const membersOf = ({ Hsms = [] }: Cluster): string =>
@@ -104,8 +105,9 @@ export function ClusterPage() {
 }
 
 /**
- * Shows the command that unlocks the cluster. A cluster with a key store gets `key-store unlock`, because
- * `hsm unlock` needs a saved profile and does not reconnect a failed store.
+ * Shows the command that gives the cluster's HSMs their unlock code after a restart. For a cluster with a
+ * custom key store, that is `key-store unlock`, because `hsm unlock` needs the cluster's addresses saved on
+ * the user's machine, and does not reconnect a failed key store.
  */
 function UnlockButton({ clusterId }: { readonly clusterId: string }) {
   const hasStore = useKeyStores().items.some((store) => store.CloudHsmClusterId === clusterId);

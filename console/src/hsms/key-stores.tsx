@@ -114,6 +114,7 @@ export function KeyStorePage() {
   );
 }
 
+/** The explanation of each connection state of a store that is backed by a CloudHSM cluster. */
 const meanings = {
   CONNECTED: "KMS can use the store's keys, and so can the operator of the server.",
   CONNECTING: 'KMS is logging in to the HSMs.',

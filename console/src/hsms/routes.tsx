@@ -1,6 +1,6 @@
 /**
- * The routes of the HSM clusters section. For a task that needs a password or an unlock code, the pages show
- * a command, so that no such secret enters the browser.
+ * The routes of the HSM clusters section. For a task that needs a password or the code that unlocks the HSMs,
+ * the pages show a command, so that no such secret enters the browser.
  */
 import { Route, Routes } from 'react-router';
 import { NotFound } from '../components/not-found.tsx';

@@ -24,6 +24,7 @@ const DAY_MS = 86_400_000;
 function formatOf(spec: KeySpec): { readonly min: number; readonly max: number; readonly text: string } {
   const { family, size } = keySpecs[spec];
   if (isKeyPair(spec))
+    // 446 bytes is the most that RSA-OAEP with SHA-256 can encrypt under a 4096-bit wrapping key.
     return {
       min: 32,
       max: family === 'rsa' ? 4096 : 446,

@@ -8,13 +8,17 @@ import { inWords } from '../components/state.tsx';
 import { useKey, useKeys } from './key.tsx';
 
 interface KeyFieldProps {
-  /** Undefined selects the service's default key. It is empty until the user has typed an ARN. */
+  /**
+   * The key's ARN. Undefined selects the service's default key. An empty string means that the user has
+   * chosen to type an ARN, and has not done so yet.
+   */
   readonly value: string | undefined;
   readonly onChange: (value: string | undefined) => void;
   /** The name of the service's default key. */
   readonly defaultLabel: string;
 }
 
+/** The values of the two choices that are not keys: the default key, and "Enter a key ARN". */
 const DEFAULT = 'default';
 const TYPED = 'typed';
 

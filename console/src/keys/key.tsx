@@ -50,7 +50,7 @@ export const useAliases = (KeyId?: string): List<AliasListEntry> =>
 export interface ListedKey {
   readonly id: string;
   readonly arn: string;
-  /** Without `alias/`. */
+  /** The key's aliases, without the prefix `alias/`. */
   readonly aliases: readonly string[];
   /** Derived from the alias, to avoid a DescribeKey call for each key. */
   readonly isAwsManaged: boolean;
@@ -68,8 +68,8 @@ async function listAllKeys(signal: AbortSignal): Promise<readonly KeyListEntry[]
 }
 
 /**
- * Lists the Region's keys: those with an alias first, in the order in which aliases arrive, so that rows stay
- * in place.
+ * Lists the Region's keys. Keys with an alias come first, in the order in which the aliases are loaded, so
+ * that table rows stay in place while more aliases arrive.
  */
 export function useKeys(): List<ListedKey> & { readonly aliasError: Error | null } {
   const query = useQuery({ queryKey: ['kms', 'all keys'], queryFn: ({ signal }) => listAllKeys(signal) });
@@ -104,8 +104,8 @@ function joinAliases(
 }
 
 /**
- * A link to a key. If the user has permission to read them, it shows the key's alias, and its state if that
- * is not Enabled. `name` is a key id, an alias, or the ARN of either.
+ * A link to a key. It shows the key's alias, and its state if that is not Enabled, as far as the user has
+ * permission to read those. `name` is a key id, an alias, or the ARN of either.
  */
 export function KeyLink({ name }: { readonly name: string }) {
   const { account } = useIdentity();
@@ -118,7 +118,8 @@ export function KeyLink({ name }: { readonly name: string }) {
     { KeyId: id, Limit: 1 },
     { enabled: isOwn && !id.startsWith('alias/') },
   );
-  // An AWS managed key is always enabled, and describing its alias would create it.
+  // Skip DescribeKey for the alias of an AWS managed key. Such a key is always enabled, and the call would
+  // create it.
   const state = useKey(id, isOwn && !id.startsWith('alias/aws/')).data?.KeyMetadata?.KeyState ?? 'Enabled';
   if (!isOwn) return name;
   return (

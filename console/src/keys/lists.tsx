@@ -15,6 +15,7 @@ const KeyState = ({ id }: { readonly id: string }) => (
   <LoadedCell query={useKey(id)}>{({ KeyMetadata }) => <State value={KeyMetadata?.KeyState} />}</LoadedCell>
 );
 
+/** Shows one property of a key, once DescribeKey has returned. */
 function KeyFact({ id, of }: { readonly id: string; readonly of: (key: KeyMetadata) => ReactNode }) {
   const key = useKey(id).data?.KeyMetadata;
   return key === undefined ? '-' : <span className="no-wrap">{of(key)}</span>;

@@ -21,7 +21,9 @@ export const ImportedMaterial = ({ metadata }: KeyProps) =>
     <OnlyMaterial metadata={metadata} />
   );
 
+/** The tab for a key that can have only one key material. */
 function OnlyMaterial({ metadata }: KeyProps) {
+  // KMS reports an expiration model only while the material is imported.
   const isPresent = metadata.ExpirationModel !== undefined;
   return (
     <Details

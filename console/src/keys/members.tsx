@@ -51,8 +51,9 @@ export function KeyMembers({ metadata }: KeyProps) {
 }
 
 interface MembersProps extends KeyProps {
+  /** Which of the two lists to show. */
   readonly of: Role;
-  /** The policy whose statements are in `list`. */
+  /** The text of the stored policy, whose statements are in `list`. */
   readonly stored: string;
   readonly list: List<Statement>;
 }
@@ -90,6 +91,7 @@ function nameOf(arn: string, { AWSAccountId }: KeyProps['metadata']): string {
 
 function Members(props: MembersProps) {
   const { metadata, of, list } = props;
+  // Returns the principals of this list's statements (`isOwn`), or those of all other Allow statements.
   const principals = (isOwn: boolean) =>
     list.items
       .filter((each) => each.Effect === 'Allow' && (roleOf(each, metadata) === of) === isOwn)
@@ -105,6 +107,8 @@ function Members(props: MembersProps) {
       selectionType="multi"
       columns={[{ header: 'Principal', value: (arn) => nameOf(arn, metadata) }]}
       actions={(selected) => {
+        // Removing the last member also removes a narrowed statement, so later members would get more
+        // actions.
         const later = actionsOfNewMembers(removeMembers(list.items, metadata, of, selected), metadata, of);
         const now = actionsOfNewMembers(list.items, metadata, of);
         const gained = later.filter((action) => !now.includes(action));

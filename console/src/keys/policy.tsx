@@ -20,6 +20,7 @@ import { Loaded } from '../components/loaded.tsx';
 import { notify } from '../components/notifications.tsx';
 import type { KeyProps } from './key.tsx';
 
+/** The name of a key policy, which is always `default` in KMS. */
 export const PolicyName = 'default';
 
 /**
@@ -85,6 +86,7 @@ function Editor({
   onClose,
 }: KeyProps & DialogProps & { readonly stored: string }) {
   const [Policy, setPolicy] = useState(() => indent(stored));
+  // The version of the policy that a save expects to replace.
   const base = useRef(stored);
   const command = kms.command('PutKeyPolicy', { KeyId, PolicyName, Policy });
 

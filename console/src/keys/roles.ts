@@ -27,7 +27,7 @@ export interface Statement {
   readonly Condition?: object | undefined;
 }
 
-/** The names that AWS's console gives to the same statements. */
+/** Maps the statement ids that AWS's console uses to the ids of the same statements here. */
 const awsNames = new Map([
   ['Allow access for Key Administrators', 'KeyAdministrators'],
   ['Allow use of the key', 'KeyUsers'],
@@ -86,6 +86,7 @@ export const namesIn = (element: Names | Principal = []): readonly string[] =>
 const covers = (pattern: string, action: string): boolean =>
   pattern.endsWith('*') ? action.startsWith(pattern.slice(0, -1)) : action === pattern;
 
+/** Whether a statement has the id and the form of `model`, and allows no more actions than `model` does. */
 const isLike = (
   model: Statement,
   { Sid = '', Effect, Principal = {}, Action, Resource, Condition }: Statement,
@@ -104,8 +105,8 @@ export const roleOf = (statement: Statement, key: KeyKind): Role | undefined =>
   );
 
 /**
- * Returns the statements with `arns` added to a role. If the role was narrowed, they get the narrower
- * permissions.
+ * Returns the statements with `arns` added to a role. If the role's statement was edited to allow fewer
+ * actions, the new members get only those actions.
  */
 export function addMembers(
   all: readonly Statement[],
@@ -114,6 +115,7 @@ export function addMembers(
   arns: readonly string[],
 ): readonly Statement[] {
   const missing = statementsFor(role, key, arns).filter((model) => !all.some((each) => isLike(model, each)));
+  // The role's main statement is the one without a condition.
   const lacksMain = missing.some(({ Condition }) => Condition === undefined);
   return [
     ...mapMembers(all, key, role, (members) => [...new Set([...members, ...arns])]),

@@ -5,11 +5,14 @@ import { keySpecs } from '../../../src/base/aws/key-specs.ts';
 import type { KeySpec } from '../../../src/base/aws/shapes/kms.ts';
 
 type Bytes = Uint8Array<ArrayBuffer>;
-/** CryptoKey, by a name that Node's types also have. */
+/** The type CryptoKey, written so that it also compiles with Node's type definitions. */
 type AesKey = Parameters<typeof crypto.subtle.encrypt>[1];
 export type Wrapping = 'RSAES_OAEP_SHA_256' | 'RSA_AES_KEY_WRAP_SHA_256';
 
-/** Only an RSA private key is too long for one block of RSA-OAEP. */
+/**
+ * Returns the wrapping algorithm for a key spec. Only an RSA private key is too long for one block of
+ * RSA-OAEP.
+ */
 export const wrappingFor = (spec: KeySpec): Wrapping =>
   keySpecs[spec].family === 'rsa' ? 'RSA_AES_KEY_WRAP_SHA_256' : 'RSAES_OAEP_SHA_256';
 

@@ -25,7 +25,7 @@ export function finishCallback(): void {
   window.close();
 }
 
-/** The server's answer about a token: src/server/sign-in/documents.ts. */
+/** The server's list of the roles that an ID token may assume (src/server/sign-in/documents.ts). */
 interface Roles {
   readonly person: { readonly name: string };
   readonly roles: readonly { readonly arn: string; readonly name: string }[];
@@ -36,6 +36,7 @@ interface Roles {
  * memory only.
  */
 export interface Offer {
+  /** The ID token. */
   readonly token: string;
   /** The roles whose trust policies admit the person. There is at least one. */
   readonly roles: Roles['roles'];
@@ -86,7 +87,7 @@ async function requestIdToken({ issuer, clientId: client_id }: OidcConfig, popup
   const challenge = { code_challenge: base64url(new Uint8Array(digest)), code_challenge_method: 'S256' };
   const request = {
     response_type: 'code',
-    // Some providers refuse a scope that they do not list.
+    // Request the scope `groups` only if the provider lists it, because some providers refuse unknown scopes.
     scope: `openid email profile${[provider.scopes_supported].flat().includes('groups') ? ' groups' : ''}`,
     client_id,
     redirect_uri,
@@ -118,6 +119,9 @@ async function requestIdToken({ issuer, clientId: client_id }: OidcConfig, popup
   return token;
 }
 
+/**
+ * Resolves with the identity provider's response to the request with this `state`, which the pop-up forwards.
+ */
 const answerTo = (state: string): Promise<URLSearchParams> =>
   new Promise((resolve) => {
     channel.onmessage = ({ data }: MessageEvent<string>) => {

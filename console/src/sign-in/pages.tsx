@@ -112,6 +112,7 @@ function useField(initial = '') {
   return { value, onChange, spellcheck: false };
 }
 
+/** The key in local storage for the account of the last SSO sign-in. */
 const LAST_ACCOUNT = 'lockholm.account';
 
 function OidcForm({ config }: { readonly config: OidcConfig }) {

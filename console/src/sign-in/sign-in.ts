@@ -1,13 +1,18 @@
-/** Starts and ends sessions. The tabs of one browser share them. */
+/** Starts and ends the console's sessions. All tabs of one browser share a session. */
 import { hasCode } from '../api/error.ts';
 import { lockholm } from '../api/lockholm.ts';
 import { type Credentials, type Session, session } from '../api/session.ts';
 import { sts } from '../api/sts.ts';
 
-/** The session token of a sign-in link and of its session. */
+/**
+ * The fixed session token that marks the credentials of a sign-in link from `lockholm console`, and those of
+ * the session that the link is exchanged for.
+ */
 const CONSOLE_TOKEN = 'console';
+/** The key under which the session is kept in session storage. */
 const STORED = 'lockholm.session';
 
+/** A message between tabs. With `wanted`, a new tab asks the other tabs for their session. */
 type Message =
   | { readonly type: 'wanted' }
   | { readonly type: 'signed-in'; readonly session: Session }
@@ -21,7 +26,7 @@ export async function signIn(credentials: Credentials): Promise<void> {
   const { Account = '', Arn = '' } = await sts
     .call('GetCallerIdentity', {}, { credentials })
     .catch((error: unknown) => {
-      // AWS's message tells programmers to check their signing method. Clock errors have the same code.
+      // Replace AWS's message, which is meant for programmers. A wrong clock causes the same error code.
       if (!hasCode(error, 'SignatureDoesNotMatch')) throw error;
       throw new Error(
         'The secret access key does not belong to this access key ID. Copy all of it again. ' +
@@ -60,7 +65,8 @@ export function signOut(): void {
   if (credentials === undefined) return;
   session.set(undefined);
   post({ type: 'signed-out', accessKeyId: credentials.accessKeyId });
-  // This fails if the session has ended already.
+  // If the session comes from a sign-in link, end it on the server too. Errors are ignored, because the
+  // session may have ended already.
   if (credentials.sessionToken === CONSOLE_TOKEN)
     lockholm.call('EndConsoleSession', {}, { credentials }).catch(() => undefined);
 }
@@ -83,7 +89,8 @@ channel.onmessage = ({ data }: MessageEvent<Message>) => {
   }
 };
 
-// Browsers may write this storage to disk, so it never holds a long-term access key.
+// Keep the session across reloads, but only with temporary credentials. Browsers may write session storage to
+// disk, so it must never hold a long-term access key.
 session.subscribe(() => {
   const current = session.get();
   if (current?.credentials.sessionToken && !current.isExpired)

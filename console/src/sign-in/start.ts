@@ -10,6 +10,7 @@ export async function attempt(signingIn: Promise<void>): Promise<void> {
   await signingIn.catch(signInError.set);
 }
 
+/** Returns the URL's fragment, which has the sign-in link's secret, and removes it from the address bar. */
 function takeLink(): string {
   const link = location.hash;
   history.replaceState(null, '', location.pathname + location.search);
@@ -30,7 +31,8 @@ const FROM_OTHER_PAGE =
   'Another web page opened this sign-in link, so it was not used. If you made the link yourself, paste it into the address bar.';
 
 export async function startSession(): Promise<void> {
-  // Other pages have no handle on this window, so only the user can change its fragment.
+  // Also accept a link that is pasted into this tab later. That is safe, because other pages have no handle
+  // on this window, so only the user can change its fragment.
   addEventListener('hashchange', () => isSignInLink(location.hash) && attempt(signInByLink(takeLink())));
   if (!isSignInLink(location.hash)) return resumeSession();
   const link = takeLink();

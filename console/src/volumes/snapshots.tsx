@@ -123,7 +123,7 @@ export function SnapshotPage() {
                 Key: <DiskKey of={snapshot} />,
                 Size: `${snapshot.VolumeSize} GiB`,
                 Started: <Time value={snapshot.StartTime} />,
-                // EC2 gives copies and uploaded snapshots this placeholder.
+                // EC2 reports this placeholder as the volume of a copied or uploaded snapshot.
                 Volume: snapshot.VolumeId !== 'vol-ffffffff' && <DiskLink id={snapshot.VolumeId} />,
                 Description: snapshot.Description,
                 Problem: snapshot.StateMessage,

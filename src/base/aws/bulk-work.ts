@@ -10,8 +10,8 @@ export const BULK_HEADER = 'x-amz-lockholm-bulk';
 export const BACKUP_NOT_READY = 'BackupNotReady';
 
 /**
- * The estimated overhead of one object version in a backup: its row, its audit event, its index entry and the
- * rounding of its file size.
+ * The estimated overhead of one object version in a backup: its database row, its audit event, its index
+ * entry and the rounding of its file size.
  */
 const BYTES_PER_VERSION = 4096;
 

@@ -17,8 +17,9 @@ export interface SignedInPerson {
 }
 
 /**
- * How credentials derive from a person's sign-in: through sessions alone, or through an access key or XKS
- * credential. An application may hold such a key, so its calls are not the person's own.
+ * How credentials derive from a person's sign-in: through role sessions alone, or through an access key or
+ * the credential of an external key store (XKS) proxy. An application may hold such a key, so its calls are
+ * not the person's own.
  */
 export type PersonVia = 'sign-in' | 'access-key';
 
@@ -45,20 +46,21 @@ export interface Caller {
   readonly principalId: string;
   readonly accessKeyId?: string;
   /**
-   * The id of the access key that the operator created, if the caller uses it, or credentials that were
-   * obtained with it in any number of steps. It is `init` for the calls of an init file.
+   * The id of an access key that the operator created. It is set if the caller uses that key, or credentials
+   * that were obtained with it, directly or indirectly. It is `init` for the calls of an init file, a list of
+   * API calls that the server runs at startup.
    */
   readonly operatorCredential?: string;
-  /** The person who signed in, if the caller's credentials derive from that in any number of steps. */
+  /** The person who signed in, if the caller's credentials derive from a sign-in, directly or indirectly. */
   readonly person?: SignedInPerson;
   /** Present for temporary credentials. */
   readonly session?: SessionClaims;
   /**
-   * The id of the console link or session that the caller used in place of the credential
-   * (server/platform/auth/console-sessions.ts).
+   * The id of the console's sign-in link or session, if the caller used that in place of the credential
+   * itself (server/platform/auth/console-sessions.ts).
    */
   readonly consoleKey?: string;
-  /** The id of the row of `consoleKey`, which is deleted when the user signs out. */
+  /** The id of the database row of `consoleKey`, which is deleted when the user signs out. */
   readonly consoleKeyRow?: string;
   /** The path of a session's role, which the session's ARN omits. The default is `/`. */
   readonly rolePath?: string;
@@ -78,19 +80,22 @@ export interface WebIdentity {
   readonly issuer: string;
   /** The issuer without its scheme, which is its name in IAM providers and condition keys. */
   readonly provider: string;
-  /** The claim `azp` if the token has it, otherwise the `aud` that the provider lists. */
+  /** The claim `azp` if the token has it, otherwise the value of `aud` that the IAM provider lists. */
   readonly audience: string;
   readonly subject: string;
   /** The claims that policies can test, keyed by lower-case name. */
   readonly claims: ReadonlyMap<string, NonNullable<ConditionValues>>;
-  /** Present if the token is a person's sign-in. See `SessionClaims.signInEnds`. */
+  /** If the token is a person's sign-in: when that sign-in ends, in seconds since the epoch. */
   readonly signInEnds?: number;
 }
 
 /** The claims in the token of a temporary credential (docs/internals/formats/session-token.md). */
 export interface SessionClaims {
   readonly accessKeyId: string;
-  /** The id of the session key. Tokens of Lockholm 0.2 have none, and count as expired. */
+  /**
+   * The id of the server's key that protects the session token. Tokens of Lockholm 0.2 lack this id, and
+   * count as expired.
+   */
   readonly key?: number;
   readonly type: 'Root' | 'IAMUser' | 'AssumedRole' | 'FederatedUser';
   readonly account: AccountId;
@@ -102,7 +107,8 @@ export interface SessionClaims {
   readonly issued: number;
   readonly expires: number;
   /**
-   * Inline session policies; `managed` refers to managed ones. Both are absent if nothing limits the session.
+   * The inline session policies. `managed` refers to the managed session policies. Both are absent if nothing
+   * limits the session.
    */
   readonly policies?: readonly string[];
   readonly managed?: readonly string[];
@@ -110,23 +116,24 @@ export interface SessionClaims {
   /** The keys of the tags that chained sessions inherit. */
   readonly transitive?: readonly string[];
   readonly sourceIdentity?: string;
-  /** Inherited from the caller that created the session. */
+  /** `operatorCredential` and `person` are inherited from the `Caller` that created the session. */
   readonly operatorCredential?: string;
   readonly person?: SignedInPerson;
   /**
-   * Read this through `personViaOf`, because tokens of version 0.5.0 lack it. It is not a field of `person`,
-   * which a node of that version would copy into access keys unchanged.
+   * How the session derives from the person's sign-in. Read it through `personViaOf`, because tokens of
+   * version 0.5.0 lack it. It is not a field of `person`, because a server of that version would copy it from
+   * there into access keys.
    */
   readonly personVia?: PersonVia;
   /**
-   * Present with `person`: the person's generation number when the chain of sessions began. Removing the
-   * person raises that number, which ends the session (server/platform/auth/people.ts).
+   * Present with `person`: the value of the person's revocation counter when the first session was created.
+   * Removing the person raises the counter, which ends the session (server/platform/auth/people.ts).
    */
   readonly generation?: number;
   /**
    * When the person's sign-in ends, in seconds since the epoch. No session that derives from the sign-in
-   * lasts longer. This is absent if the session was obtained through a long-term access key. The exception is
-   * a key of a removed person, from which each session counts as a new sign-in.
+   * lasts longer. The field is absent if the session was obtained through a long-term access key, unless the
+   * person who created that key has been removed: each session from such a key counts as a new sign-in.
    */
   readonly signInEnds?: number;
   /** Issuer, audience and subject of the web identity token that the session was made for. */
@@ -145,15 +152,15 @@ export interface Signature {
   readonly type: 'REST-HEADER' | 'REST-QUERY-STRING' | 'POST';
   readonly isVersion2?: true;
   /**
-   * The signing time, in milliseconds since the epoch. Version 2 signs none and gets 0, which exceeds any age
-   * limit.
+   * The signing time, in milliseconds since the epoch. Signature Version 2 has no signing time, so the value
+   * is 0, which makes it older than any age limit.
    */
   readonly time: number;
   /** The hash of the body that the signature covers, or a placeholder such as UNSIGNED-PAYLOAD. */
   readonly payloadHash: string;
 }
 
-/** One use of one key. */
+/** One use of one KMS key, as the audit log records it. */
 export interface KeyUse {
   readonly keyArn: string;
   readonly materialId: string;
@@ -168,11 +175,11 @@ export interface KeyUse {
 /** The policy statement or grant that decided a call. */
 export interface DecidingStatement {
   readonly kind: string;
-  /** Absent for the policy of the resource, and for a grant. */
+  /** The policy that has the statement. It is absent for the resource's own policy, and for a grant. */
   readonly policy?: string;
   /** The statement's Sid, or its zero-based index in the policy. */
   readonly statement?: string;
-  /** The text of the statement at that time. Only in the event of a refused call. */
+  /** The text of the statement at that time. Only the audit event of a refused call has it. */
   readonly text?: string;
   /** The conditions that failed, if the statement would otherwise have allowed the call. */
   readonly unmet?: readonly string[];
@@ -188,7 +195,7 @@ export interface Refusal {
   readonly statements: readonly DecidingStatement[];
 }
 
-/** Facts that the operation and the authorizer add to the call's entry in the audit log. */
+/** Details that the operation and the authorizer add to the call's entry in the audit log. */
 export interface CallRecord {
   /** Other accounts that own a resource that the call was allowed to use. Each of them gets an event. */
   owners: AccountId[];
@@ -201,7 +208,7 @@ export interface CallRecord {
   additionalEventData: JsonObject | null;
 }
 
-/** Commits row writes together with the call's event. See server/platform/database/contract.ts. */
+/** Commits database writes together with the call's audit event. See server/platform/database/contract.ts. */
 type Commit<Change> = (change: Change) => Promise<void>;
 
 /**
@@ -234,10 +241,13 @@ export interface Call<Change = unknown> {
    * client uses TLS and its version is unknown; undefined if the connection is not encrypted.
    */
   readonly tlsVersion: string | undefined;
-  /** A fixed id for the resource that the call creates. Init files can set it on a server with `--dev`. */
+  /**
+   * A fixed id for the resource that the call creates. An init file can set it on a server that runs with
+   * `--dev`.
+   */
   readonly chosenId?: string | undefined;
   readonly record: CallRecord;
-  /** Shared by all policy decisions of the call. */
+  /** The limit on CPU work that all policy decisions of the call share. */
   readonly budget: StepBudget;
   /**
    * Commits a state change and this call's success event in one transaction. This MUST be the last thing that
@@ -247,8 +257,8 @@ export interface Call<Change = unknown> {
    */
   readonly commit: Commit<Change>;
   /**
-   * Commits a change without an event, after the same checks of the caller as `commit`. Use it before a side
-   * effect that a later refusal could not undo, such as a write to the volume host.
+   * Commits a change without an audit event, after the same checks of the caller as `commit`. Use it before a
+   * side effect that a later refusal could not undo, such as a write to the volume host.
    */
   readonly commitStep: Commit<Change>;
 }
@@ -272,8 +282,8 @@ export type ConditionValues =
   | undefined;
 
 /**
- * Which principal a grant of a KMS key names: the caller itself, the role or user that its session was
- * created from, or its account, whose own policies then decide.
+ * Which principal a KMS grant names: the caller itself, the role or user from which the caller's session was
+ * created (`source`), or the caller's account. In the last case, the account's own policies decide.
  */
 export type GrantMatch = 'caller' | 'source' | 'account';
 
@@ -304,7 +314,10 @@ export interface Target {
   readonly conditions?: (key: string) => ConditionValues | Promise<ConditionValues>;
   /** Looks for a grant that allows the action. It is called only if no policy allows it. */
   readonly matchGrant?: (caller: Caller) => GrantMatch | undefined | Promise<GrantMatch | undefined>;
-  /** Replaces the ARN in a refusal that must not reveal whether the resource exists: `this resource`. */
+  /**
+   * A phrase, such as `this resource`, that replaces the ARN in a refusal that must not reveal whether the
+   * resource exists.
+   */
   readonly unnamed?: string;
 }
 
@@ -352,7 +365,10 @@ export interface Service {
   readonly eventSource: string;
   /** The service's error codes for failures in the platform. Default: AWS's common codes. */
   readonly faults?: FaultNames;
-  /** Which operations may add data to an account at its storage limit. See `ServiceDefinition.atLimit`. */
+  /**
+   * For each operation that adds data, what happens when the account is at its storage limit. `internal`
+   * allows only calls from other services.
+   */
   readonly atLimit?: Readonly<Record<string, AtLimit | 'internal'>>;
   readonly operations: ReadonlyMap<string, Operation>;
 }

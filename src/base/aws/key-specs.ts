@@ -7,6 +7,7 @@ import type { KeySpec, KeyUsageType, OriginType } from './shapes/kms.ts';
 
 type Curve = 'prime256v1' | 'secp384r1' | 'secp521r1' | 'secp256k1' | 'ed25519';
 
+/** The properties of one key spec. */
 export interface KeySpecRow {
   /** Keys of one family are generated, used and imported by the same code. */
   readonly family: string;
@@ -36,6 +37,7 @@ const RSA_SIGNATURES = [
   'RSASSA_PSS_SHA_512',
 ] as const;
 
+/** The defaults for a spec whose keys cannot be rotated, and thus have a single key material. */
 const single = { rotates: false, multiRegion: true, supported: false } as const;
 const hmac = { ...single, family: 'hmac', origins: IMPORTABLE, supported: true } as const;
 const rsa = {
@@ -147,7 +149,7 @@ export type KeyKind = { [F in SupportedFamily]: KindOf<F> }[SupportedFamily];
 /** Returns whether the spec is asymmetric. Symmetric and HMAC keys have no public key. */
 export const isKeyPair = (spec: KeySpec): boolean => !['symmetric', 'hmac'].includes(keySpecs[spec].family);
 
-/** Returns the row of a key spec, or undefined if the spec is unknown or unsupported. */
+/** Returns the properties of a key spec, or undefined if the spec is unknown or unsupported. */
 export function supportedSpec(spec: string): (KeySpecRow & { readonly family: SupportedFamily }) | undefined {
   const row = Object.hasOwn(keySpecs, spec) ? keySpecs[spec as KeySpec] : undefined;
   return row?.supported === true ? row : undefined;

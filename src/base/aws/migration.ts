@@ -20,7 +20,7 @@ export const sourceHeaders = {
   version: 'x-amz-lockholm-source-version',
   /** The date of the version at the source, in ISO 8601. */
   date: 'x-amz-lockholm-source-date',
-  /** The id of the version that was copied last, URI-encoded. It is absent for the first one of a key. */
+  /** The id of the version that was copied last, URI-encoded. It is absent for an object's first version. */
   after: 'x-amz-lockholm-after',
   /**
    * The sources that have had the content, as a comma-separated list of `<source>=<milliseconds since the
@@ -28,24 +28,27 @@ export const sourceHeaders = {
    */
   exposures: 'x-amz-lockholm-exposures',
   /**
-   * Replaces `source` for an object that is retrieved from a backup: the token of that retrieval
-   * (docs/internals/decisions/retrieval.md).
+   * Replaces `source` for an object that `lockholm backup retrieve` copies out of a backup. The value is the
+   * token that identifies that retrieval (docs/internals/decisions/retrieval.md).
    */
   retrieval: 'x-amz-lockholm-retrieval',
   /**
-   * With `retrieval`: the keys that the version has been encrypted under. The restored copy supplies the
-   * value.
+   * With `retrieval`: the keys that the version has been encrypted under. The value comes from the temporary
+   * server that the retrieval has restored from the backup.
    */
   history: 'x-amz-lockholm-history',
 } as const;
 
-/** The query parameter that makes a restored copy return the further headers needed to write a version. */
+/**
+ * The query parameter that makes a retrieval's temporary server return the additional headers that are needed
+ * to write an object version.
+ */
 export const HISTORY_PARAMETER = 'lockholm-history';
 
 /** The query parameter of ListObjectVersions that adds `SourceVersionId`, `CopyPosition` and `Exposure`. */
 export const SOURCE_PARAMETER = 'lockholm-source';
 
-/** The most sources that a version lists. */
+/** The maximum number of exposures that are recorded for one object version. */
 export const MAX_EXPOSURES = 4;
 
 /** A record that a source has had some data in plaintext, or has had its key. */
@@ -63,5 +66,8 @@ export interface Exposure {
  */
 export type CutoverState = 'mirror' | 'opening' | 'open';
 
-/** A cutover record is a migration record whose name is this prefix, followed by the ARN of the resource. */
+/**
+ * The prefix of the name under which the server stores a resource's `CutoverState`. The ARN of the resource
+ * follows it.
+ */
 export const CUTOVER_PREFIX = 'cutover ';

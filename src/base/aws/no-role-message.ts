@@ -16,7 +16,7 @@ const MAX_VALUES = 50;
 export function noRoleMessage(account: string, name: string, claims: Claims): readonly string[] {
   const memberships = membershipsIn(claims);
   const { email, email_verified: isVerified } = claims;
-  // Entra ID replaces the claim by one of these if the person is in too many groups.
+  // Entra ID sends `hasgroups` or `_claim_names` instead of the groups if the person is in too many groups.
   const hasOverage = claims.hasgroups !== undefined || 'groups' in Object(claims._claim_names);
   return [
     `No role of account ${account} trusts ${name}.`,

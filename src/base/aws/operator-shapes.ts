@@ -12,8 +12,8 @@ interface Structure<M extends Members, Optional extends string> extends Structur
 }
 
 /**
- * The value that a shape describes, as operations take and return it. In JSON, a `Blob` is a string of
- * base64.
+ * The TypeScript type of the values that a shape (a schema) describes, as operations take and return them. In
+ * JSON, a `Blob` is a string of base64.
  */
 export type ValueOf<S, Blob = Uint8Array> = S extends { readonly type: 'structure' }
   ? StructureValue<S, Blob>

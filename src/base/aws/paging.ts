@@ -1,4 +1,4 @@
-/** Pagination for all services, which differ only in their member names, tokens and errors. */
+/** Pagination for all services, which differ only in their field names, page tokens and errors. */
 
 /**
  * Creates the token that continues a listing after `position`. The token names its listing, so other listings
@@ -18,7 +18,10 @@ export function parsePageToken(listing: string, token: string): readonly unknown
   }
 }
 
-/** Whether a position from a token can be part of a row id. The store refuses lone surrogates and NUL. */
+/**
+ * Whether a position from a token can be part of a database row's id. The database refuses lone surrogates
+ * and NUL.
+ */
 export const isPageKey = (key: unknown): key is string =>
   typeof key === 'string' && key.isWellFormed() && !key.includes('\0');
 
@@ -30,6 +33,7 @@ export const PAGE_BYTES = 1024 * 1024;
  */
 const MEMBER_BYTES = 24;
 const ESCAPE_BYTES = 5;
+/** Matches the characters that need no escaping in JSON or XML. */
 const UNESCAPED = /[ !#-%(-;=?-[\]-~]+/g;
 
 /** Estimates the size of a value in a response, in bytes, for any protocol. */

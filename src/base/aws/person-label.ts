@@ -7,7 +7,8 @@ const LABELS: Readonly<Record<PersonVia, string>> = {
 };
 
 /**
- * Returns the words that precede a person's name in the audit log, in the CLI and the console. A server of
- * version 0.5.0 does not report `via`.
+ * Returns the words that precede a person's name where the CLI and the console show an audit event. `via` is
+ * how the caller's credentials derive from that person's sign-in. A server of version 0.5.0 does not report
+ * it.
  */
 export const personLabel = (via: PersonVia = 'unknown'): string => LABELS[via] ?? LABELS.unknown;

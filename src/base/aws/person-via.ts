@@ -2,7 +2,7 @@ import type { Caller, PersonVia } from './call.ts';
 
 /**
  * Returns how the caller's credentials derive from a person's sign-in: through sessions alone, or through an
- * access key. Returns undefined if the caller has no person, or if the path is not known.
+ * access key. Returns undefined if the credentials derive from no sign-in, or if the path is not known.
  *
  * Session tokens of version 0.5.0 do not record the path, so it is inferred. Only the first session of a
  * sign-in has `provider`, and only a session from an access key lacks `signInEnds`. Any other session may

@@ -7,7 +7,10 @@
 
 import type { AccessLoss, PreviewRekeyRequest, PreviewRekeyResponse } from './shapes/lockholm.ts';
 
-/** Clients can write under the old material during a pass, so passes repeat until one finds nothing to do. */
+/**
+ * The limit on passes over the bucket. Clients can write under the old key material during a pass, so passes
+ * repeat until a pass finds nothing to do.
+ */
 const MAX_PASSES = 4;
 /** How many skipped versions are listed for each reason: SHOWN in text, and KEPT in JSON. */
 const SHOWN = 10;
@@ -18,7 +21,7 @@ type TextOf = (child: string) => string | undefined;
 
 /**
  * Calls RekeyObjects for one page. Returns readers for the response's root element and for each `Left`
- * element.
+ * element, which describes a version that was skipped.
  */
 export type RequestPage = (
   marker: string | undefined,
@@ -29,6 +32,7 @@ export interface RekeyResult {
   readonly Unchanged: number;
   /** The ARN of the key that became the bucket's default. */
   readonly DefaultKey: string | undefined;
+  /** The versions that were not re-encrypted, grouped by reason. */
   readonly Left: readonly Left[];
   /** False if even the last pass found versions that clients had written under other material. */
   readonly IsSettled: boolean;
@@ -65,6 +69,7 @@ interface Pass {
 export function rekeyRequest(name: string, keyId: string | undefined) {
   const [bucket = '', ...path] = name.replace(/^s3:\/\//, '').split('/');
   const prefix = path.join('/');
+  // `exact` is a query parameter without a value. It selects one object instead of a prefix.
   const exact = prefix === '' || prefix.endsWith('/') ? undefined : '';
   return { bucket, query: { rekey: '', 'key-id': keyId, prefix, exact } };
 }
@@ -93,7 +98,10 @@ export function previewRequest(name: string, KeyId: string): PreviewRekeyRequest
   return { Bucket: bucket, KeyId, Prefix: query.prefix, IsExact: query.exact !== undefined };
 }
 
-/** Whether a move to another key removes access or worsens a custody answer, or could not be checked. */
+/**
+ * Whether the user must confirm a move to another key: it removes a principal's access, worsens an answer of
+ * the custody report, or could not be checked.
+ */
 export const needsConsent = ({ Losses, Worse, Unchecked }: PreviewRekeyResponse): boolean =>
   Losses.length + Worse.length + Unchecked.length > 0;
 

@@ -1,6 +1,6 @@
 /**
- * The tag with which the owner of an HSM cluster declares where its unlock code and administrator's password
- * are stored. The custody report depends on this declaration.
+ * The tag with which the owner of an HSM cluster declares where its unlock code (the secret that unlocks its
+ * HSMs) and administrator's password are stored. The custody report depends on this declaration.
  */
 
 export const SECRETS_TAG = 'lockholm:secrets-on';
@@ -10,9 +10,9 @@ export const secretsLocations = ['server', 'hsms', 'elsewhere'] as const;
 export type SecretsLocation = (typeof secretsLocations)[number];
 
 /**
- * A further value of the tag, for a cluster with a quorum. It means `elsewhere`, and also that the unlock
- * code was replaced by one that only a separate unlock-code holder has (docs/audit/custody-report.md, "HSM
- * quorum authentication").
+ * A fourth value of the tag, for a cluster whose key exports need a quorum of administrators. It means
+ * `elsewhere`, and also that the cluster has a new unlock code, which only a separate person holds
+ * (docs/audit/custody-report.md, "HSM quorum authentication").
  */
 export const WITH_HOLDER = 'keeper';
 

@@ -48,7 +48,8 @@ export interface StructureShape {
   readonly members: Readonly<Record<string, Shape>>;
   readonly required: readonly string[];
   /**
-   * The members that have other names in EC2's requests. In its responses, every name begins in lower case.
+   * The names that members have in EC2's requests, where they differ. In EC2's responses, every name begins
+   * in lower case.
    */
   readonly wireNames?: Readonly<Record<string, string>>;
   readonly sensitive?: boolean;

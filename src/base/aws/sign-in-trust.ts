@@ -4,7 +4,7 @@
  */
 import { providerName } from './issuers.ts';
 
-/** The managed policy that the first such role gets. */
+/** The managed policy that an account's first SSO role gets. */
 export const ADMINISTRATOR_POLICY = 'arn:aws:iam::aws:policy/AdministratorAccess';
 
 export interface SignInProvider {
@@ -33,7 +33,8 @@ export function signInTrust(provider: SignInProvider, ...matches: readonly Claim
   const name = providerName(provider.issuer);
   const used = matches.filter(({ values }) => values.length > 0);
   if (used.length === 0) throw new Error('Name at least one group or person.');
-  // IAM would replace a policy variable by a value of the caller's own token.
+  // Refuse `$`, which starts a policy variable. IAM would replace the variable by a value from the caller's
+  // own token.
   if (used.some(({ values }) => values.join().includes('$')))
     throw new Error('A group’s name cannot have a $.');
   const Statement = used.map(({ claim, values }) => ({
@@ -42,7 +43,7 @@ export function signInTrust(provider: SignInProvider, ...matches: readonly Claim
     Action: 'sts:AssumeRoleWithWebIdentity',
     Condition: {
       StringEquals: { [`${name}:aud`]: provider.clientId },
-      // Unlike ForAllValues, this is false for a token that lacks the claim.
+      // Unlike ForAllValues, ForAnyValue is false for a token that lacks the claim.
       'ForAnyValue:StringEquals': { [`${name}:${claim}`]: values },
     },
   }));

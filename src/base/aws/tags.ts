@@ -6,7 +6,7 @@ export const MAX_TAGS = 50;
 
 /** Whether a key or value has only AWS's characters for tags (KMS API reference, "Tag"). */
 export const isTagText = (text: string): boolean => /^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u.test(text);
-/** Whether a key begins with `aws:`, in any case. */
+/** Whether a key begins with `aws:`, in upper or lower case. */
 export const isReservedTagKey = (key: string): boolean => /^aws:/i.test(key);
 
 const faults = {

@@ -79,8 +79,8 @@ export class Gmac {
   readonly #cipher: CipherGCM;
 
   /**
-   * Uses a new random key, or the key of an `earlier` checksum, so that the same bytes give the same text
-   * again.
+   * Uses a new random key by default. To verify a checksum, pass it as `earlier`: its key is then reused, so
+   * that the same bytes give the same checksum.
    */
   constructor(earlier?: string) {
     this.#key = earlier

@@ -42,9 +42,11 @@ export type KdfPurpose =
   | 'volume-attachment';
 export type KdfLabel = `lockholm/${KdfPurpose}/1`;
 
+/** A KDF label with its precomputed HMAC input. */
 export interface Label {
   /** The length of the context that `derive` requires. */
   readonly contextSize: number;
+  /** The offset of the context in `input`. */
   readonly contextAt: number;
   /** The whole input of the HMAC. Only the context changes from call to call. */
   readonly input: Buffer;

@@ -1,16 +1,19 @@
 /**
- * Parses the PKCS#11 URI (a subset of RFC 7512) that names the key in a hardware HSM with which the server's
- * seal is opened.
+ * Parses the PKCS#11 URI (a subset of RFC 7512) of a key in a hardware HSM. The server uses that key to open
+ * its seal, the file that protects the root key.
  */
 
 export interface KeyUri {
+  /** The path of the vendor's PKCS#11 library. */
   readonly module: string;
+  /** The label of the PKCS#11 token. */
   readonly token: string;
   /** The key's label. */
   readonly object: string;
   readonly pinFile: string;
-  /** Parameters for the vendor's module. See `TokenSettings`. */
+  /** Vendor-specific parameters with which the library is initialized. */
   readonly parameters: string | undefined;
+  /** Whether the hardware HSM chooses the IV for AES-GCM itself. */
   readonly generatesIv: boolean;
 }
 

@@ -6,8 +6,8 @@ import { createPublicKey, type KeyObject, type webcrypto } from 'node:crypto';
 
 /**
  * Returns the SubjectPublicKeyInfo in DER (RFC 5280, section 4.1) of the public key or certificate in a PEM
- * text. Throws OpenSSL's error if there is none, and refuses a private key, from which Node would derive the
- * public one.
+ * text. Throws OpenSSL's error if the text has neither. Also throws for a private key, from which Node would
+ * otherwise derive the public key.
  */
 export function spkiOfPem(pem: Buffer): Buffer {
   if (pem.includes('PRIVATE KEY-----')) throw new Error('it is a private key');
@@ -28,8 +28,8 @@ const RECIPIENT_SIZES: readonly (number | undefined)[] = [2048, 3072, 4096];
 const MAX_EXPONENT = 2n ** 32n;
 
 /**
- * Parses the public key of a recipient. Returns undefined unless it is an RSA key of 2048, 3072 or 4096 bits
- * with an exponent above 1 and below 2^32.
+ * Parses a public key to which a secret is to be encrypted. Returns undefined unless it is an RSA key of
+ * 2048, 3072 or 4096 bits with an exponent above 1 and below 2^32.
  */
 export function recipientKey(spki: Uint8Array): KeyObject | undefined {
   let key: KeyObject;

@@ -1,7 +1,8 @@
 /**
- * Generates the ids of requests and events, in batches, because every call needs two. These ids can repeat
- * after a VM snapshot is reverted, so no key, nonce or resource id may depend on them alone: use `randomUUID`
- * of random.ts for those. Node's `randomUUID` is slower, because it returns a tree of twenty joined strings.
+ * Generates the ids of requests and events, in batches, because every API call needs one of each. These ids
+ * can repeat after a VM snapshot is reverted, so no key, nonce or resource id may depend on them alone: use
+ * `randomUUID` of random.ts for those. Node's `randomUUID` is slower, because it builds each UUID from twenty
+ * concatenated strings.
  */
 import { randomFillSync } from 'node:crypto';
 

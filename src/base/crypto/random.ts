@@ -15,6 +15,7 @@ export const RANDOM_DEVICE = '/dev/urandom';
 /** A signal cannot interrupt a read of up to this many bytes (random(4)). */
 const MAX_READ = 256;
 const UUID_SIZE = 16;
+/** The number of random bytes that `randomBelow` reads for each attempt. */
 const INT_SIZE = 6;
 const INT_VALUES = 2 ** (8 * INT_SIZE);
 

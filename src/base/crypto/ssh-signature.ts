@@ -64,7 +64,10 @@ function decodeKey(blob: Buffer) {
 export interface SshKey {
   /** The type and the key, as in a `.pub` file without its comment. */
   readonly text: string;
-  /** The public point. It identifies the private key, which could be listed under both types. */
+  /**
+   * The Ed25519 public key in base64url. Unlike `text`, it is the same whether the key is listed as a plain
+   * key or as a FIDO security key.
+   */
   readonly point: string;
 }
 
@@ -105,6 +108,7 @@ function isSignedBy(
   if (reader.string().toString() !== type) return false;
   const signature = reader.string();
   let signed = data;
+  // A FIDO security key signs the hashes of the application and the data, with its flags and counter.
   if (application !== undefined) {
     const flagsAndCounter = reader.bytes(5);
     if ((flagsAndCounter.readUInt8() & USER_PRESENT) === 0) return false;

@@ -40,7 +40,9 @@ export interface DataFolder {
   readonly created: boolean;
 }
 
+/** The name of the file that marks a data folder, and states its format. */
 const MARK = 'VERSION';
+/** The newest data format that this version can open. */
 const FORMAT = 1;
 /**
  * The longest real path of a data folder, in bytes. SQLite opens no file whose path has more than 512 bytes

@@ -1,4 +1,7 @@
-/** Measures the disks that a server writes to, on its own machine and on those of its hosts. */
+/**
+ * Measures the free space of the disks that a server writes to, on its own machine and on the separate
+ * machines that host its keys, HSMs or volumes.
+ */
 
 import { constants } from 'node:fs';
 import { access, statfs } from 'node:fs/promises';
@@ -20,7 +23,7 @@ const diskSpace = struct({
 });
 export type DiskSpace = FieldType<typeof diskSpace>;
 
-/** The reply in which a host reports its disks. */
+/** The reply in which a separate host reports its disks. */
 export const diskReport = struct({ disks: checked(list(diskSpace), 'disks', ({ length }) => length <= 16) });
 
 /**
@@ -49,8 +52,8 @@ const isReadOnly = (folder: string): Promise<boolean> =>
 const WAIT_MS = 500;
 
 /**
- * Keeps the last measurement of some disks. A mount or a machine can hang, so no caller waits long for a new
- * one, and only one is under way at a time.
+ * Keeps the last measurement of some disks. A mount or a machine can hang, so callers wait only briefly for a
+ * new measurement, and only one measurement runs at a time.
  */
 export class DiskGauge {
   /** The last measurement, which is empty if it failed. */

@@ -9,7 +9,7 @@ const MIB = 1024 * 1024;
 
 export interface MonitoredFolder {
   readonly folder: string;
-  /** The folder's name in messages, such as `database` or `journal`. */
+  /** The folder's name in messages, such as `database` or `journal` (the audit log). */
   readonly name: string;
   /** Whether the last write there failed because the disk was full. */
   readonly refused?: () => boolean;
@@ -20,7 +20,7 @@ export interface MonitorOptions {
   readonly lowBytes?: number;
   /** A full disk counts as usable again once this many bytes can be written. Default 8 MiB. */
   readonly reserveBytes?: number;
-  /** The interval between checks. Default: 500. */
+  /** The interval between checks, in milliseconds. Default: 500. */
   readonly everyMs?: number;
   /** Called when the first folder becomes full, and when none is full any more. */
   readonly onChange?: (isFull: boolean) => void;

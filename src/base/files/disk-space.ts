@@ -45,11 +45,12 @@ export function freeSpace(folder: string): FreeSpace {
 }
 
 /**
- * The default storage limit on a server with several accounts: one account may use this many times the space
- * that is still free.
+ * The default storage limit on a server with several accounts: an account may store up to this factor times
+ * the free space.
  */
 export const SHARE_RATIO = 8;
 
+/** The number of inodes in the reserve. */
 const RESERVED_FILES = 256;
 
 /** Returns the size of the reserve: 2% of the disk, from 64 MiB to 1 GiB, but at most a third. */
@@ -64,23 +65,24 @@ export function spaceForContent({ bytes, files, total }: FreeSpace): Pick<FreeSp
 }
 
 /**
- * Returns the bytes that tenants' rows may take. They may use a quarter of the reserve, so that accounts can
- * still create keys when content has filled the disk. The rest is for events, and for the calls that revoke
- * and delete. `reusable` is the unused space inside the database. It may be an estimate, so it counts only
- * while half of the reserve is left.
+ * Returns the bytes that are available for tenants' database rows. Rows may use a quarter of the reserve, so
+ * that accounts can still create keys when objects and volumes have filled the disk. The rest is for audit
+ * events, and for the calls that revoke and delete. `reusable` is the unused space inside the database. It
+ * may be an estimate, so it counts only while half of the reserve is left.
  */
 export function spaceForRows(free: FreeSpace, reusable: number): number {
   return Math.max(0, free.bytes - (reserveOf(free.total) * 3) / 4 + (isReserveLow(free) ? 0 : reusable));
 }
 
 /**
- * The size of the file that reserves space for a start, and for the calls that then use keys and delete data.
+ * The size of the file that reserves space for the server's next startup, and for the calls that then use
+ * keys and delete data.
  */
 const START_RESERVE = 4 * MIB;
 
 /**
- * Reserves space for the next start in a file, if the disk can spare it. Merely keeping space free is not
- * enough, because other programs can fill it.
+ * Reserves space for the next startup by writing a file, if the disk can spare it. Merely keeping space free
+ * is not enough, because other programs can fill it.
  */
 export function keepStartReserve(data: string): void {
   const path = startReservePath(data);
@@ -89,7 +91,9 @@ export function keepStartReserve(data: string): void {
     writeFileSync(path, filler(START_RESERVE), { mode: 0o600 });
 }
 
-/** Frees the space that `keepStartReserve` has set aside, if the disk has too little for a start. */
+/**
+ * Frees the space that `keepStartReserve` has set aside, if the disk has too little for the server to start.
+ */
 export function releaseStartReserve(data: string): void {
   if (freeSpace(data).bytes < START_RESERVE) rmSync(startReservePath(data), { force: true });
 }
@@ -97,7 +101,8 @@ export function releaseStartReserve(data: string): void {
 /** The free space required for a new data folder: several times its initial size. */
 const NEW_FOLDER = 8 * MIB;
 /**
- * The files that a first start creates before it needs more space: the marker, the lock and a temporary seal.
+ * The files that a server creates first in a new data folder: VERSION, the lock, and a temporary copy of the
+ * seal.
  */
 const FIRST_FILES = /^(?:VERSION(?:\.\d+\.new)?|lock\.(?:db|db-journal|pid)|seal\.\d+\.new)$/;
 
@@ -128,7 +133,7 @@ export async function withDiskSpace<T>(
 const nearestFolder = (folder: string): string =>
   existsSync(folder) || dirname(folder) === folder ? folder : nearestFolder(dirname(folder));
 
-/** Removes a data folder that this start created. A folder with any other file in it stays. */
+/** Removes a data folder that this startup has created. A folder with any other file in it stays. */
 function removeNewFolder(data: string, base: string): void {
   const names = existsSync(data) ? readdirSync(data) : [];
   if (!names.every((name) => FIRST_FILES.test(name))) return;
@@ -141,7 +146,8 @@ function removeNewFolder(data: string, base: string): void {
 }
 
 /**
- * 2^32 over the golden ratio (Knuth, TAOCP volume 3, section 6.4): odd, so that its multiples do not repeat.
+ * The multiplier of `filler`: 2^32 over the golden ratio (Knuth, TAOCP volume 3, section 6.4). It is odd, so
+ * that its multiples do not repeat.
  */
 const SPREAD = 0x9e3779b1;
 

@@ -8,8 +8,9 @@
 import { closeSync, openSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 
+/** SQLite's error code SQLITE_BUSY. */
 const BUSY = 5;
-/** References to the open databases: garbage collection would close them. */
+/** References to the open databases, which keep garbage collection from closing them. */
 const held = new Set<DatabaseSync>();
 
 /**

@@ -7,7 +7,8 @@ import { lstatSync, type Stats, statSync } from 'node:fs';
 /** Returns the owner of a folder if this process runs as root and another user owns the folder. */
 export function findOtherOwner(folder: string): Pick<Stats, 'uid' | 'gid'> | undefined {
   if (process.geteuid?.() !== 0) return undefined;
-  // The owner could replace the folder with a link to one of root's, so follow a link only if root owns it.
+  // The owner could replace the folder with a link to a folder of root, so follow a link only if root owns
+  // it.
   const named = lstatSync(folder, { throwIfNoEntry: false });
   const owner = named?.uid === 0 ? statSync(folder) : named;
   return owner?.uid === 0 ? undefined : owner;

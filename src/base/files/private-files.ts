@@ -7,10 +7,11 @@ import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoreMissing } from './missing-files.ts';
 
+/** The permission bits of the group and of other users. */
 const OTHERS = 0o077;
 /**
- * Names of the files that Lockholm creates. The seal is checked where it is read, because it may be
- * elsewhere.
+ * Names of the files that Lockholm creates. The seal (the file that protects the root key) may be outside the
+ * folder, so the code that reads it checks it instead.
  */
 const OURS =
   /^(?:VERSION|lockholm\.db.*|journal|objects|hsm(?:-marks|-backups)?|node|credentials.*|config|operator\.json|restore\.json|(?:front-)?lock\.(?:db|pid).*)$/;
@@ -32,7 +33,8 @@ export async function findFilesOpenToOthers(data: string): Promise<readonly stri
 
 const namesIn = (folder: string): Promise<readonly string[]> =>
   readdir(folder).catch((error: NodeJS.ErrnoException) => {
-    // If the journal's path is a file or a broken link, opening the journal reports that later.
+    // If the audit log's folder is a file or a broken link, the server reports that later, when it opens the
+    // log.
     if (error.code === 'ENOTDIR' || error.code === 'ENOENT') return [];
     throw error;
   });

@@ -23,7 +23,7 @@ const partitionOf = (line: string): number => crc32(line) % PARTITIONS;
 
 interface Partition {
   readonly buffered: string[];
-  /** The offset and the size of each piece in the file, in turn. */
+  /** Where the partition's lines are in the file, as alternating offsets and sizes. */
   readonly pieces: number[];
 }
 
@@ -54,7 +54,8 @@ export class SpillFile implements AsyncDisposable {
   }
 
   /**
-   * Writes the buffered lines if there are enough. A caller that adds many lines MUST await this after each.
+   * Writes the buffered lines if there are enough. A caller that adds many lines MUST await this after each
+   * line.
    */
   flushIfFull(): Promise<void> | undefined {
     return this.size < this.#flushAt ? undefined : this.#flush();
@@ -67,7 +68,7 @@ export class SpillFile implements AsyncDisposable {
     for (let i = 0; i < pieces.length; i += 2) {
       const [at = 0, size = 0] = pieces.slice(i, i + 2);
       const piece = await this.#file?.read(Buffer.allocUnsafe(size), 0, size, at);
-      // A missing line could make the caller delete a file that is in use.
+      // A short read is an error, because a missing line could make the caller delete a file that is in use.
       if (piece?.bytesRead !== size) throw new Error('a temporary file was cut short');
       for (const line of piece.buffer.toString().split('\n')) lines.add(line);
     }
@@ -107,7 +108,7 @@ export class SpillFile implements AsyncDisposable {
   }
 }
 
-/** Holds values under keys, for a comparison with the lines of a `SpillFile`. */
+/** Key-value pairs in a temporary file, for a comparison of their keys with the lines of a `SpillFile`. */
 export class SpilledPairs implements AsyncDisposable {
   readonly #file: SpillFile;
 

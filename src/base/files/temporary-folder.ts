@@ -5,8 +5,8 @@
 import { accessSync, constants, statSync } from 'node:fs';
 
 /**
- * A container with a read-only root has no writable /tmp, but every container engine mounts this folder
- * writable.
+ * The fallback for /tmp. A container with a read-only root has no writable /tmp, but every container engine
+ * mounts this folder writable.
  */
 export const SHARED_MEMORY = '/dev/shm';
 /** The maximum length of a Unix socket's path: sizeof(sun_path) - 1 on Linux and macOS. */

@@ -12,9 +12,12 @@ export interface ConnectionLimits {
   readonly unauthenticated: number;
   /** How many of `total` may come from one source address. */
   readonly perSource: number;
-  /** How many of `perSource` may be unauthenticated. Default: all. */
+  /** How many of `perSource` may be unauthenticated. Default: `perSource`. */
   readonly unauthenticatedPerSource?: number;
-  /** How many of `total` one authenticated tenant or caller can protect from eviction. Default: all. */
+  /**
+   * The limit on the protected connections of one *party*, that is, an authenticated tenant or caller.
+   * Default: `total`.
+   */
   readonly perParty?: number;
 }
 
@@ -36,7 +39,10 @@ export class ConnectionLimit<Connection extends Closable> {
   /** All unauthenticated connections, oldest first. */
   readonly #unauthenticated = new Set<Connection>();
   readonly #sources = new Map<string, Source<Connection>>();
-  /** The party that first authenticated each connection, and the number of connections of each party. */
+  /**
+   * The party (tenant or caller) that first authenticated each connection, and the number of connections of
+   * each party.
+   */
   readonly #partyOf = new Map<Connection, string>();
   readonly #counts = new Map<string, number>();
 

@@ -1,4 +1,4 @@
-/** A `fetch` for small documents. Node's own takes neither a proxy nor CAs for a single call. */
+/** A `fetch` for small documents. Node's own `fetch` takes neither a proxy nor CAs for a single call. */
 import type { IncomingMessage } from 'node:http';
 import type { AgentOptions } from 'node:https';
 import { asConnectionError, ConnectionError } from './connection-error.ts';

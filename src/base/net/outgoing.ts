@@ -1,5 +1,5 @@
 /**
- * Creates every outgoing HTTP connection: docs/internals/decisions/outgoing-connections.md.
+ * Creates every outgoing HTTP connection (docs/internals/decisions/outgoing-connections.md).
  *
  * A caller must state a `Route`: which proxies apply, and which CAs it trusts. Neither has a default, because
  * the right answer differs between commands, buckets, token issuers and addresses that tenants choose.
@@ -48,7 +48,7 @@ export function createAgent(url: URL, route: Route, options: AgentOptions = {}):
   const proxy = proxyFor(url, route.proxies);
   if (url.protocol !== 'https:')
     return new Agent({ ...options, ...(proxy && { proxyEnv: { HTTP_PROXY: proxy.href } }) });
-  // Node would take an empty string to mean the public CAs.
+  // Drop an empty `ca`, so that no CA is trusted. Node would take an empty string to mean the public CAs.
   const pinned = route.ca === undefined ? {} : { ca: [route.ca].filter((pem) => pem !== '') };
   return new TlsAgent({ ...options, ...pinned }, route.trust, proxy);
 }
@@ -59,7 +59,8 @@ export function createAgent(url: URL, route: Route, options: AgentOptions = {}):
  */
 export function startRequest(url: URL, agent: Agent, options: Omit<RequestOptions, 'agent'>): ClientRequest {
   const call = request(url, { ...options, agent });
-  // For a proxy, Node makes the path absolute and resolves its `..` segments. S3 keys may contain those.
+  // Restore the original path. For a proxy, Node makes the path absolute and resolves its `..` segments, but
+  // S3 object keys may contain such segments.
   if (options.path && call.path.startsWith('http://')) call.path = url.origin + options.path;
   return call;
 }
@@ -129,7 +130,8 @@ export class TlsAgent extends HttpsAgent {
       ...(credentials && { 'proxy-authorization': `Basic ${Buffer.from(credentials).toString('base64')}` }),
     };
     const origin = new URL(proxy.origin);
-    // Node would verify an `https:` proxy against the name in the Host header, which is the target's.
+    // Set the server name explicitly. Node would otherwise verify an `https:` proxy against the name in the
+    // Host header, which is the target's.
     const servername = isIP(hostOf(proxy)) === 0 ? proxy.hostname : '';
     const agent = createAgent(origin, { proxies: NO_PROXIES, trust: 'system' }, { servername });
     const call = startRequest(origin, agent, { method: 'CONNECT', path: target, headers });

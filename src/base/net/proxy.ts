@@ -51,7 +51,8 @@ export const PROXY_URL_FORM =
 export function parseProxyUrl(text: string): URL | undefined {
   const url = URL.parse(text.includes('://') ? text : `http://${text}`);
   if (url === null || !['http:', 'https:'].includes(url.protocol)) return undefined;
-  // An unencoded `/`, `?` or `#` in a password would turn the user name into the host, which messages show.
+  // Refuse a URL with a path, query or fragment. An unencoded `/`, `?` or `#` in a password would turn the
+  // user name into the host, which messages show.
   if (url.pathname !== '/' || url.search !== '' || url.hash !== '') return undefined;
   try {
     credentialsOf(url);

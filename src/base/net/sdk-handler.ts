@@ -10,8 +10,9 @@ const CONNECTION_MS = 10_000;
 const POOL = { keepAlive: true, maxSockets: 50 };
 
 /**
- * Sends the SDK's requests on a route. A client calls several hosts, and NO_PROXY may cover only some of
- * them, so each origin gets an agent of its own. It uses HTTP/1.1, even for a client that prefers HTTP/2.
+ * Sends the SDK's requests with the proxies and CAs of a `Route`. A client calls several hosts, and NO_PROXY
+ * may cover only some of them, so each origin gets an agent of its own. It uses HTTP/1.1, even for a client
+ * that prefers HTTP/2.
  */
 export class SdkHandler extends NodeHttpHandler {
   readonly #route: Route;

@@ -28,7 +28,10 @@ export function addressMatcher(networks: readonly string[]): (address: string) =
 /** The client of a request, which may come through proxies. */
 export interface Client {
   readonly sourceIp: string;
-  /** See `Call.tlsVersion`. */
+  /**
+   * The TLS version of the client's connection, such as `1.3`. It is `0` if the version is unknown, and
+   * undefined if the connection is not encrypted.
+   */
   readonly tlsVersion: string | undefined;
 }
 

@@ -17,6 +17,7 @@ export const defaultBackoff: BackoffOptions = { firstMs: 50, capMs: 2_000, stabl
 /** Capped exponential backoff without jitter. */
 export class Backoff {
   readonly #options: BackoffOptions;
+  /** The number of consecutive runs that ended before `stableMs`. */
   #quickDeaths = 0;
 
   constructor(options: BackoffOptions) {

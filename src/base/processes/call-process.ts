@@ -10,8 +10,9 @@ import { repeat } from '../scheduling/repeat.ts';
 import { PendingCalls } from '../wire/pending-calls.ts';
 import { hardened } from './hardening.ts';
 
+/** A message from the parent, which calls a method. */
 type Question = readonly [id: number, method: string, args: readonly unknown[]];
-/** A message from the child. One whose id matches no call only reports progress. */
+/** A message from the child: the result of a call or, if the id matches no call, a report of progress. */
 type Answer = readonly [id: number, value?: unknown, failure?: string, code?: unknown];
 
 /** A process that has work and is silent for this long is killed. */
@@ -64,8 +65,8 @@ export class CallProcess {
   async call(method: string, args: readonly unknown[]): Promise<unknown> {
     this.#child ??= this.#spawn();
     const child = this.#child;
-    // A process in an uninterruptible system call outlives its kill. Replacing it would pile up such
-    // processes.
+    // Fail the call while a killed process has not exited, which happens in an uninterruptible system call.
+    // Starting a replacement each time would pile up such processes.
     if (child.killed) throw new Error('it does not respond');
     if (this.#calls.size === 0) this.#busySince = performance.now();
     return this.#calls.start((id) => child.send([id, method, args] satisfies Question));
@@ -103,9 +104,10 @@ export class CallProcess {
 export function serveCalls<Settings>(create: (settings: Settings, progress: () => void) => object): void {
   const send = (answer: Answer): void => void process.send?.(answer, () => undefined);
   let methods: Record<string, (...args: readonly unknown[]) => Promise<unknown>> | undefined;
-  // `process.exit` would wait for threads that hang.
+  // End with SIGKILL, because `process.exit` would wait for threads that hang.
   process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
-  // These signals reach the whole process group, and the parent needs this process while it shuts down.
+  // Ignore these signals. They reach the whole process group, and the parent needs this process while it
+  // shuts down.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => undefined);
   process.on('message', async (message) => {
     if (methods === undefined) {

@@ -55,8 +55,8 @@ export class Child {
     const started = this.#plan.spawn();
     this.#process = started;
     started.on('message', (message) => this.#plan.message(message));
-    // A send to a child that just exited is reported here, before `exit`. A failed spawn emits no `exit` at
-    // all.
+    // `error` reports a failed spawn, or a send to a child that has just exited. A failed spawn emits no
+    // `exit` at all.
     started.on('error', (error) => {
       this.#log('child-error', { child: this.#plan.name, error: error.message });
       if (started.pid === undefined) this.#ended(null, null, performance.now() - began);
@@ -65,7 +65,7 @@ export class Child {
   }
 
   /**
-   * Sends a message, and a socket if there is one. If that fails, the socket is closed, so that its other end
+   * Sends a message, and optionally a socket. If that fails, the socket is closed, so that its other end
    * notices.
    */
   send(message: Serializable, socket?: Socket): void {

@@ -7,7 +7,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type Confinement, RESULT_VARIABLE } from './confinement.ts';
 
 const result = process.env[RESULT_VARIABLE];
-/** The launcher's test results for this process, or undefined if it was started without the launcher. */
+/**
+ * What this process can read and write, as tested by the launcher, the program that put it into the sandbox.
+ * It is undefined if the process was started without the launcher.
+ */
 export const ownConfinement = result === undefined ? undefined : (JSON.parse(result) as Confinement);
 
 const WAIT_MS = 500;
@@ -17,7 +20,9 @@ const WAIT_MS = 500;
  */
 const attempts = new Map<string, Promise<boolean>>();
 
-/** Whether the sandbox keeps this process from opening a file or folder. A path that hangs is not refused. */
+/**
+ * Whether the sandbox keeps this process from opening a file or folder. Returns false if opening it hangs.
+ */
 export async function isRefusedBySandbox(path: string): Promise<boolean> {
   if (!ownConfinement?.abi) return false;
   const attempt = attempts.get(path) ?? tryOpening(path).finally(() => attempts.delete(path));

@@ -20,6 +20,7 @@ import { hardened } from './hardening.ts';
  */
 export type Access = 'list' | 'file' | 'read' | 'run' | 'connect' | 'write';
 
+/** A path that the confined process needs access to. */
 export interface Need {
   /** The setting or variable that names the path, for messages. */
   readonly setting: string;
@@ -33,7 +34,8 @@ export interface LaunchPlan {
   readonly needs: readonly Need[];
   /**
    * The paths of seal files, which protect the root key and need not exist. Each also stands for the files
-   * whose paths start with it, such as earlier generations. They are readable only if `needs` names them.
+   * whose paths start with it, such as earlier versions of the seal. They are readable only if `needs` names
+   * them.
    */
   readonly secrets: readonly string[];
   /** Files that decide what other processes do, and that the process should be unable to write or create. */
@@ -42,13 +44,15 @@ export interface LaunchPlan {
 
 /** The results of the launcher's tests of the sandbox, which ran before any code of the confined program. */
 export interface Confinement {
-  /** The version of Landlock. It is 0 if the kernel has none, and then nothing was tried. */
+  /** The version of Landlock. It is 0 if the kernel lacks Landlock, and then no tests ran. */
   readonly abi: number;
   /** The secrets that the process can read. */
   readonly readable: readonly string[];
   /** The seals and trusted files that the process can write. */
   readonly writable: readonly string[];
-  /** The paths of needs that were refused in spite of their rules, so that a restart would not help. */
+  /**
+   * The needed paths that cannot be opened although a rule grants them. A restart would not help with these.
+   */
   readonly refused: readonly string[];
 }
 
@@ -83,12 +87,14 @@ export function spawnConfined(
     const unconfined = { ...env, [RESULT_VARIABLE]: JSON.stringify(UNCONFINED) };
     return spawn(process.execPath, hardened([...flags, ...argv]), { env: unconfined, stdio });
   }
-  // If the launcher opened the channel, it would consume the program's first messages. Node appends its own
-  // NODE_CHANNEL_FD to the environment, and getenv(3) returns the first, so this empty one hides the channel.
+  // Hide the IPC channel from the launcher. If the launcher opened the channel, it would consume the
+  // program's first messages. Node appends its own NODE_CHANNEL_FD to the environment, and getenv(3) returns
+  // the first, so this empty value takes precedence.
   const launcherEnv = { ...env, NODE_CHANNEL_FD: '', [PLAN_VARIABLE]: JSON.stringify(plan) };
   const child = spawn(process.execPath, hardened([...flags, launcher, ...argv]), {
     env: launcherEnv,
-    // With a descriptor of the terminal, the program could read what is typed, and type into the shell.
+    // Replace a terminal with a pipe. With a descriptor of the terminal, the program could read what is
+    // typed, and type into the shell.
     stdio: stdio.map((each, fd) => (each === 'inherit' && isatty(fd) ? 'pipe' : each)),
   });
   child.stdout?.on('data', relayTo(1));
@@ -110,13 +116,13 @@ const relayTo = (fd: number) => (chunk: Buffer) => {
 export const TRIAL = { before: 'asking\n', after: 'survived\n' } as const;
 
 /**
- * Tests whether a system call filter kills processes that call Landlock, in which case later ones start
+ * Tests whether a system call filter kills processes that call Landlock, in which case later processes start
  * without a sandbox.
  *
- * A death by SIGSYS is no proof. A compromised API process can send that signal to itself, and below ABI 6 to
- * any launcher, to have its successor started without a sandbox. But such a signal can be caught, and a
- * filter's cannot. So this runs a trial launcher that catches SIGSYS, and returns true only if it dies
- * between the two lines of TRIAL.
+ * A death by SIGSYS is no proof. A compromised API process can send that signal to itself, and before version
+ * 6 of Landlock to any launcher, to have its successor started without a sandbox. But such a signal can be
+ * caught, and a filter's cannot. So this runs a trial launcher that catches SIGSYS, and returns true only if
+ * it dies between the two lines of TRIAL.
  */
 function isKilledByFilter(args: readonly string[], env: NodeProgram['env']): boolean {
   const { signal, stdout } = spawnSync(process.execPath, hardened(args), { env, encoding: 'utf8' });

@@ -54,7 +54,8 @@ function probeLandlock(): void {
 
 async function confine(plan: LaunchPlan, abi: number): Promise<Confinement> {
   const { rules, secrets, granted } = await openRules(plan);
-  // The program may only read the cache, and `execve` skips the flush at exit.
+  // Write Node's compile cache now. The confined program may only read the cache, and `execve` skips the
+  // flush at exit.
   flushCompileCache();
   restrictThread(rules, abi);
   // The calls below MUST be synchronous, because the threads of the pool are not restricted.

@@ -22,6 +22,7 @@ export interface LivenessTimes {
  */
 const defaultLiveness: LivenessTimes = { everyMs: 5_000, silentTurns: 2, busyTurns: 24 };
 
+/** The callbacks through which `Liveness` checks a child, and reports the results. */
 export interface LivenessParts {
   pid(): number | undefined;
   /** Sends a check. Its answer must be reported to `answered`. */

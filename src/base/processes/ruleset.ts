@@ -23,6 +23,7 @@ import type { Access, LaunchPlan, Need } from './confinement.ts';
 import type { Rule } from './landlock.ts';
 
 type Place = Pick<Need, 'path' | 'access'>;
+/** Pairs each path with the same kind of access. */
 const places = (access: Access, ...paths: readonly string[]) => paths.map((path) => ({ path, access }));
 
 /**
@@ -75,7 +76,7 @@ async function find({ path, access }: Place): Promise<Found[]> {
 /**
  * Returns the real paths of the files whose paths start with `path`. The result includes `path` itself unless
  * it is certainly missing. A single attempt decides that, because the API process could change a file mode
- * between two.
+ * between two attempts.
  */
 async function findSecrets(path: string): Promise<readonly string[]> {
   const names = await readdir(dirname(path)).catch(() => []);
@@ -102,7 +103,9 @@ const resolvePartly = (path: string): Promise<string> =>
 const hasSecret = (folder: string, secrets: readonly string[]): boolean =>
   secrets.some((secret) => isWithin(secret, folder));
 
-/** Replaces a folder that has a secret by its entries, without the secret and the subfolder that it is in. */
+/**
+ * Replaces a folder that contains a seal by its entries, without the seal and the subfolder that it is in.
+ */
 async function withoutSecrets(place: Found, secrets: readonly string[]): Promise<readonly Found[]> {
   if (!hasSecret(place.path, secrets)) return [place];
   if (!place.isFolder) return [];
@@ -118,9 +121,10 @@ async function withoutSecrets(place: Found, secrets: readonly string[]): Promise
 async function placesFor(need: Need, secrets: readonly string[]): Promise<readonly Found[]> {
   const found = await find(need);
   if (need.access !== 'file') return found;
-  // The setting for init files can name a folder of them.
+  // A `file` need may turn out to be a folder, as with the setting for init files. Grant only listing then.
   if (found[0]?.isFolder) return [{ ...found[0], access: 'list' }];
-  // A secret whose search took too long has its links unresolved, so both forms of a path are compared.
+  // Grant a folder only if it contains no seal. Check the path both before and after resolving its links,
+  // because the path of a seal stays unresolved if its search timed out.
   const isSafe = ({ path }: Place) => !hasSecret(path, secrets);
   const folders = places('file', ...[need, ...found].map(({ path }) => dirname(path)));
   if (!isSafe({ ...need, path: dirname(need.path) })) return found;
@@ -138,7 +142,7 @@ function openRule({ path, access, isFolder }: Found): readonly Rule[] {
   }
 }
 
-/** Returns the rules, the files that the plan's secrets stand for, and the paths of needs with a rule. */
+/** Returns the Landlock rules, the seal files that were found, and the needed paths that got a rule. */
 export async function openRules(plan: LaunchPlan) {
   const searches = await Promise.all(plan.secrets.map((path) => orElse(findSecrets(path), undefined)));
   const found = [...new Set(searches.flatMap((paths) => paths ?? []))];

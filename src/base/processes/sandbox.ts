@@ -1,7 +1,7 @@
 /**
  * The sandbox of the processes that hold keys (engines and HSMs), built on Node's permission model
- * ("Permissions" in its documentation). Such a process may only read its own source and open the kernel's
- * random device, and only while it loads.
+ * ("Permissions" in its documentation). Such a process may only read its own source code and open the
+ * kernel's random device, and only while it loads.
  *
  * `--no-experimental-sqlite` is necessary because `node:sqlite` opens any path under `--permission`. Never
  * allow workers: a worker can drop the restrictions.
@@ -63,8 +63,8 @@ const ENGINE_PACKAGES = ['@noble/curves', '@noble/post-quantum'];
 
 /** Returns Node's flags that let an engine read only its own source and its cryptographic libraries. */
 export const engineFlags = (): readonly string[] => [
-  // Freed memory may have held keys. If a hostile request leaves part of a reply unwritten, that part must
-  // not reveal them.
+  // Zero new buffers, because freed memory may have held keys. If a hostile request leaves part of a reply
+  // unwritten, that part must not reveal them.
   '--zero-fill-buffers',
   ...sandboxFlags(['base', 'keys/algorithms', 'keys/engine', 'keys/seal/file'], ENGINE_PACKAGES),
 ];

@@ -56,7 +56,7 @@ export class AdaptiveQueue<Party = string> {
   #waitForTurn(party: Party): Promise<void> {
     if (this.#isOverloaded && this.#waiting.sizeOf(party) >= MAX_BACKLOG) throw this.#refusal();
     return new Promise((resolve, reject) => {
-      // A party's calls expire in their order of arrival, so this one is its oldest.
+      // A party's calls expire in their order of arrival, so the call that expires is the party's oldest.
       const timer = setTimeout(() => {
         this.#waiting.dropOldest(party);
         this.#isOverloaded = true;

@@ -1,10 +1,10 @@
 import { asParty, SERVER_PARTY } from './party.ts';
 
 /**
- * Returns a function through which concurrent callers share runs of `work`, such as erasing deleted rows. A
- * call during a run waits for the next run, because the current one may have missed what the caller needs.
- * Runs are scheduled as the server's own work, so they never wait in the queue of the tenant that triggered
- * them.
+ * Returns a function through which concurrent callers share runs of `work`, such as erasing deleted database
+ * rows. A call during a run waits for the next run, because the current one may have missed what the caller
+ * needs. Runs are scheduled as the server's own work, so they never wait in the queue of the tenant that
+ * triggered them.
  */
 export function coalesceRuns(work: () => Promise<unknown>): () => Promise<void> {
   let running: Promise<void> = Promise.resolve();

@@ -51,8 +51,8 @@ export class RoundRobin<Item, Party = string> {
 
 export interface PartyLimits {
   /**
-   * The most slots that the parties of one account may hold together. Set it if callers can make their tasks
-   * run for long. Default: all.
+   * The maximum number of tasks that the parties of one account may run at once. Set it if callers can make
+   * their tasks run for long. By default, one account may use the whole queue.
    */
   readonly slots?: number;
   /** A party with this many running or waiting tasks gets the error of `refusal` for the next one. */
@@ -60,8 +60,8 @@ export interface PartyLimits {
 }
 
 /**
- * Runs tasks in a limited number of slots. A free slot goes to the next party in turn, regardless of how many
- * tasks the others have queued.
+ * Runs a limited number of tasks at once. Each running task occupies a *slot*. A free slot goes to the next
+ * party in turn, regardless of how many tasks the others have queued.
  */
 export class FairQueue {
   readonly #perParty: PartyLimits;

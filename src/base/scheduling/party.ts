@@ -6,7 +6,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 
-/** The party of background work, and of work that the calls of several parties wait for. */
+/** The party of background work, and of work that is shared by the calls of several parties. */
 export const SERVER_PARTY = 'server';
 
 const current = new AsyncLocalStorage<string>();

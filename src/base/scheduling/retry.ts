@@ -7,8 +7,8 @@ export interface RetryPolicy {
   /** The maximum number of attempts, the first included. Default: no limit. */
   readonly attempts?: number;
   /**
-   * The pause in milliseconds after so many failures, which count from 1. Without one, the next attempt
-   * starts at once.
+   * The pause in milliseconds before the next attempt, or a function that computes it from the number of
+   * failures so far. Without a pause, the next attempt starts at once.
    */
   readonly pauseMs?: number | ((failures: number) => number | undefined);
   /** Lets the process exit during a pause. */
@@ -35,8 +35,8 @@ export async function retry<T>(attempt: () => Promise<T>, policy: RetryPolicy): 
 }
 
 /**
- * Returns the pause in milliseconds after so many failures: `firstMs` after one, and then twice as long each
- * time, up to `maxMs`.
+ * Returns a function that computes a pause in milliseconds from the number of failures: `firstMs` after the
+ * first failure, and then twice as long each time, up to `maxMs`.
  */
 export const exponentialBackoff =
   (firstMs: number, maxMs: number) =>

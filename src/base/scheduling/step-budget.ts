@@ -7,16 +7,18 @@
 import { ServiceError } from '../errors.ts';
 import { yieldIfDue, yieldNow } from './time-slice.ts';
 
-/** The steps that a call may take without yielding to the event loop. */
+/**
+ * The steps that a call may take in one turn of the event loop, depending on whether the request is signed.
+ */
 const STEPS_PER_TURN = { signed: 4_000_000, unsigned: 1_000_000 } as const;
-/** The steps that a batch may take in total. */
+/** The steps that a call with many items (a batch) may take in total. */
 const STEPS_PER_CALL = 100_000_000;
 /** The fixed cost of one item of a batch, such as building its result or its error. */
 const ITEM_STEPS = 4000;
 
 /**
- * The error for a call that exceeds its budget. It is not an AccessDeniedException, which some operations
- * catch before they continue.
+ * The error for a call that exceeds its budget. It is not an AccessDeniedException, because some operations
+ * catch that error and continue.
  */
 export class BudgetExceeded extends ServiceError {
   constructor() {
@@ -52,6 +54,7 @@ export class StepBudget {
   async nextItem(): Promise<void> {
     this.spend(ITEM_STEPS);
     if (this.#inTurn < this.#perTurn / 4) return yieldIfDue();
+    // If the whole call is over its limit, overspend this turn's steps, which throws.
     if (this.#inEarlierTurns > STEPS_PER_CALL) this.spend(this.#perTurn);
     await yieldNow();
     this.#inEarlierTurns += this.#inTurn;

@@ -1,6 +1,6 @@
 /**
- * The leadership term of a node in a high-availability cluster, as an interface for code that has no access
- * to the database (docs/internals/decisions/high-availability.md).
+ * The interface through which code without access to the database can check that this node is still the
+ * leader of a high-availability cluster (docs/internals/decisions/high-availability.md).
  */
 
 /** One uninterrupted period in which this node is the leader. */

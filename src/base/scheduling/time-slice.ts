@@ -2,9 +2,9 @@
  * Shares the event loop fairly among *parties*, the tenants or callers being scheduled
  * (docs/internals/decisions/fair-scheduling.md).
  *
- * Awaiting a cached row does not yield to the event loop. Without this module, 256 calls of 30 ms each that
- * arrive together would all run in one turn of the loop. Another account's call would then wait eight seconds
- * for each turn that it needs.
+ * Awaiting a cached database row does not yield to the event loop. Without this module, 256 calls of 30 ms
+ * each that arrive together would all run in one turn of the loop. Another account's call would then wait
+ * eight seconds for each turn that it needs.
  *
  * Code therefore checks before each step whether it may continue. Normally it may, and no promise is created.
  * Once the current turn has lasted too long, the step waits in a queue of its party, called a *lane*, and so
@@ -29,9 +29,11 @@ const LONG_STEP_MS = 2;
 const SHARED_MS = 1000;
 
 const waiting = new RoundRobin<{ readonly lane: string; readonly resume: () => void }>();
+/** The lanes that are pausing after a long step. */
 const resting = new Set<string>();
 /** The present turn of the event loop, or the slice in it. */
 const turn = { number: -1, began: 0, isSlice: false };
+/** The last party that worked, other than the server, and when one such party last followed another. */
 const recent = { party: SERVER_PARTY, changed: Number.NEGATIVE_INFINITY };
 let isScheduled = false;
 

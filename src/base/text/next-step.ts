@@ -1,5 +1,6 @@
 /**
- * The format of a next step, as in the member `Steps` of Lockholm's API and in the notes of a custody report.
+ * Parses *next steps*: lines that tell the user what to do next, as in the member `Steps` of Lockholm's API
+ * and in the notes of a custody report.
  *
  * A step is one line, because released clients and users' scripts print it as it is. It has one of three
  * forms:
@@ -8,7 +9,7 @@
  *     Give every application a new access key.      an instruction, which always does
  *     Ask the operator to run: lockholm status      an instruction, a colon and a command or its options
  *
- * This file has the only readers of the format. They do not depend on the wording of an instruction.
+ * Only this file parses the format. The parsers do not depend on the wording of an instruction.
  */
 
 export interface NextStep {

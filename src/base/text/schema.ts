@@ -56,5 +56,6 @@ const pathOf = ({ instancePath }: SchemaFault): readonly string[] =>
 function wording(error: SchemaFault): string {
   const member = pathOf(error).join('.') || 'the document';
   if (error.keyword === 'enum') return `${member} must be one of ${error.params.allowedValues.join(', ')}`;
+  // The keyword `boolean` comes from the schema `false`, which applies to members that are not declared.
   return error.keyword === 'boolean' ? `${member} is not a known member` : `${member} ${error.message}`;
 }

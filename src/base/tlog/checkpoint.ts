@@ -18,7 +18,7 @@ const TEXT = /^(lockholm\/[0-9a-f-]{36}\/[0-9a-f-]{36})\n(0|[1-9][0-9]{0,14})\n(
 export const checkpointText = ({ origin, size, root }: Checkpoint): string =>
   `${origin}\n${size}\n${root.toString('base64')}\n`;
 
-/** Parses the text of a note, without checking a signature. Throws TlogError. */
+/** Parses the text of a checkpoint, without checking a signature. Throws TlogError. */
 export function parseCheckpoint(text: string): Checkpoint {
   const [, origin = '', size, root = ''] = TEXT.exec(text) ?? [];
   const checkpoint = { origin, size: Number(size), root: Buffer.from(root, 'base64') };
@@ -27,8 +27,8 @@ export function parseCheckpoint(text: string): Checkpoint {
 }
 
 /**
- * Verifies and parses a signed checkpoint. Throws TlogError. A server keeps its key when a new log begins, so
- * the origin may differ from the key's name.
+ * Verifies and parses a signed checkpoint. Throws TlogError. A server keeps its key when a restore begins a
+ * new log, so the origin may differ from the key's name.
  */
 export function openCheckpoint(signed: string, key: VerifierKey): Checkpoint & { readonly note: Note } {
   const note = parseNote(signed);
@@ -42,8 +42,8 @@ export const statementPurposes = ['custody-report'] as const;
 export type StatementPurpose = (typeof statementPurposes)[number];
 
 /**
- * Returns the bytes that are signed for a statement. `digest` is the SHA-256 of its content. The message has
- * a zero byte, which no note has, so it can never be taken for a checkpoint.
+ * Returns the bytes that are signed for a statement. `digest` is the SHA-256 of its content. The message
+ * contains a zero byte, which is not allowed in a checkpoint, so the two can never be confused.
  */
 export const statementMessage = (purpose: StatementPurpose, digest: Uint8Array): Buffer =>
   Buffer.concat([Buffer.from(`lockholm/${purpose}/1\0`), digest]);

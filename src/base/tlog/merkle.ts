@@ -17,6 +17,7 @@ export interface TreeHead {
 /** The leaves under a node. `to` is exclusive. */
 export type LeafRange = readonly [from: number, to: number];
 
+/** A reusable buffer for hashing a node: the prefix byte 1, followed by the hashes of the two children. */
 const pair = Buffer.alloc(1 + 2 * HASH_SIZE, 1);
 
 const nodeHash = (left: Uint8Array, right: Uint8Array): Buffer => rootOf(Buffer.concat([left, right]));
@@ -29,8 +30,8 @@ export function rootOf(hashes: Uint8Array): Buffer {
     let from = 0;
     let to = 0;
     for (; from + HASH_SIZE < end; from += 2 * HASH_SIZE, to += HASH_SIZE) {
-      // This runs once for each entry. Loops beat native copies of this size, and a string beats a new
-      // Buffer.
+      // This is a hot path. At this size, loops are faster than native copies, and a string is faster than a
+      // new Buffer.
       for (let i = 0; i < 2 * HASH_SIZE; i += 1) pair[1 + i] = level[from + i] ?? 0;
       const node = hash('sha256', pair, 'latin1');
       for (let i = 0; i < HASH_SIZE; i += 1) level[to + i] = node.charCodeAt(i);

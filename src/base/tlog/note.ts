@@ -1,6 +1,7 @@
 /**
  * Parses and verifies *signed notes*, the text format in which the audit log's checkpoints are signed with
- * Ed25519 (c2sp.org/signed-note). Witnesses add their signatures as in c2sp.org/tlog-cosignature.
+ * Ed25519 (c2sp.org/signed-note). Witnesses, independent services that vouch for the log, add their
+ * signatures as in c2sp.org/tlog-cosignature.
  */
 import { createPublicKey, hash, verify } from 'node:crypto';
 import { TlogError } from './error.ts';

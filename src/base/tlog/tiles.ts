@@ -30,11 +30,12 @@ export interface Tile {
 }
 
 /**
- * Returns the hashes of a tile, or undefined if it is missing. It may have grown since the tree's head was
- * read.
+ * Returns the hashes of a tile, or undefined if it is missing. The tile may have grown since the tree's size
+ * and root were read.
  */
 export type ReadTile = (level: number, index: number) => Promise<Buffer | undefined>;
 
+/** Returns the number of hashes at a level, in a tree of `size` leaves. */
 const hashesAt = (size: number, level: number): number => Math.floor(size / TILE_WIDTH ** level);
 const slice = (hashes: Buffer, at: number, count = 1): Buffer =>
   hashes.subarray(at * HASH_SIZE, (at + count) * HASH_SIZE);

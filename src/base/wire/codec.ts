@@ -1,5 +1,5 @@
 /**
- * The binary codec for messages between Lockholm's processes, which the HSM's files use too. One `Field`
+ * The binary codec for messages between Lockholm's processes, and for the files of HSMs. One `Field`
  * definition provides the encoder, the decoder and the TypeScript type.
  *
  * Integers are big-endian. Bytes and text are prefixed by a u32 length, and a list by a u32 count. A decoder
@@ -21,6 +21,7 @@ export class Writer {
   get length(): number {
     return this.#at;
   }
+  /** Makes room for `size` bytes at the end, and returns their offset. */
   reserve(size: number): number {
     const at = this.#at;
     if (at + size > this.#buffer.length) {
@@ -156,8 +157,8 @@ export const u32: Field<number> = { write: (w, v) => w.u32(v), read: (r) => r.u3
 export const u64: Field<number> = { write: (w, v) => w.u64(v), read: (r) => r.u64() };
 export const bytes: Field<Uint8Array> = { write: (w, v) => w.bytes(v), read: (r) => r.bytes() };
 /**
- * Like `bytes`, but the engine erases the value after writing it. Use it for all confidential bytes in a
- * reply.
+ * Like `bytes`, but an engine that sends the value erases it after writing it. Use it for all confidential
+ * bytes in a reply.
  */
 export const secret: Field<Uint8Array> = { ...bytes, erase: (v) => void v.fill(0) };
 export const text: Field<string> = { write: (w, v) => w.text(v), read: (r) => r.text() };

@@ -1,6 +1,7 @@
 /**
- * Sends and receives frames on a socket. The frames of one event loop turn, or all replies to one received
- * chunk, are batched into one write. Frames added during a write form the next batch.
+ * Sends and receives frames, the length-prefixed messages between Lockholm's processes, on a socket. The
+ * frames of one event loop turn, or all replies to one received chunk, are batched into one write. Frames
+ * added during a write form the next batch.
  */
 import type { Socket } from 'node:net';
 import { Reader, WRITER_SIZE, Writer } from './codec.ts';
@@ -54,6 +55,7 @@ export class FrameSocket {
    */
   #isReceiving = false;
   #paused = false;
+  /** Whether the receiver has paused reading with `hold`. */
   #held = false;
   #closed = false;
 
@@ -110,7 +112,7 @@ export class FrameSocket {
   }
 
   #written(memory: Buffer<ArrayBuffer>, size: number): void {
-    // Batches hold plaintext and, between engines, the root key.
+    // Erase the buffer, because batches hold plaintext and, between engines, the root key.
     memory.fill(0, 0, size);
     this.#bytesInFlight -= size;
     if (this.#closed) return;

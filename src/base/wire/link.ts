@@ -1,7 +1,8 @@
 /**
- * Requests and replies over one socket, in frames (docs/internals/formats/engine-frames.md). Both ends can
- * send requests. Request codes are 1 to 127, and a reply has its request's code plus 128. An error reply has
- * code 0, the u8 number of the error in the protocol's `LinkErrors`, and a message.
+ * A `Link` exchanges requests and replies with another process over one socket, in length-prefixed frames
+ * (docs/internals/formats/engine-frames.md). Both ends can send requests. Request codes are 1 to 127, and a
+ * reply has its request's code plus 128. An error reply has code 0, the u8 number of the error in the
+ * protocol's `LinkErrors`, and a message.
  *
  * Each request has an id, so many can be in flight, and replies can come in any order. The other end may hang
  * or be hostile, and must not block a caller for ever or fill this process's memory. So every call has a
@@ -17,6 +18,7 @@ import { FrameSocket } from './frame-socket.ts';
 import { ERROR_CODE } from './frames.ts';
 import { PendingCalls } from './pending-calls.ts';
 
+/** The offset between the code of a request and the code of its reply. */
 const REPLY = 128;
 /** The link stops reading while this many incoming requests are unanswered. */
 const MAX_IN_FLIGHT = 256;
@@ -27,6 +29,10 @@ const MAX_IN_FLIGHT = 256;
  */
 const FLUSH_AFTER_FRAMES = 8;
 
+/**
+ * The encoding of a request or reply. It is a `Field` of codec.ts, typed only as far as is needed to infer
+ * `Value`.
+ */
 export interface Form<Value> {
   readonly write: (...args: never[]) => void;
   readonly read: (...args: never[]) => Value;
@@ -46,10 +52,14 @@ interface Definition {
   readonly request: unknown;
   readonly reply: unknown;
 }
+/** The messages of a protocol, by name. */
 export type Table = Readonly<Record<string, Definition>>;
+/** The type of a message's request. */
 type Asked<T extends Table, N extends keyof T> = FieldType<T[N]['request']>;
+/** The type of a message's reply. */
 type Answered<T extends Table, N extends keyof T> = FieldType<T[N]['reply']>;
 
+/** A message that this end serves: its code, its encodings and its handler. */
 export interface Route {
   readonly code: number;
   readonly request: Field<unknown>;
@@ -91,7 +101,10 @@ export interface LinkErrors<Code extends string> {
 export interface LinkOptions {
   /** The requests that the other end may send. Default: none. */
   readonly routes?: Routes;
-  /** Throws the protocol's error if the request is not allowed. Its body is then not read. */
+  /**
+   * Called before each incoming request. It throws the protocol's error if the request is not allowed, and
+   * the request's body is then not read.
+   */
   readonly admit?: (code: number) => void;
   /** The maximum size of a frame from the other end. */
   readonly maxFrame?: () => number;
@@ -109,7 +122,7 @@ export interface LinkOptions {
   readonly pauseWhenBlocked: boolean;
 }
 
-/** The form and code of the reply to a call, and its deadline by `performance.now`. */
+/** The encoding and code of the reply to a call, and its deadline by `performance.now`. */
 interface Expected {
   readonly reply: Field<unknown>;
   readonly code: number;
@@ -118,6 +131,7 @@ interface Expected {
 
 const CLOSED = 'the connection is closed';
 const DEADLINE_MS = 30_000;
+/** The interval at which the deadlines of pending calls are checked. */
 const SWEEP_MS = 500;
 /**
  * The length to which received error messages are cut, because they are logged and the other end may be
@@ -260,7 +274,8 @@ export class Link<Out extends Table, Code extends string> {
     const expected = this.#pending.detailsOf(id);
     // The reply came after its deadline.
     if (expected === undefined) return;
-    // A malformed reply throws while its call is still pending, so that the close rejects it.
+    // Decode the reply before removing its call. A malformed reply then closes the link, which rejects the
+    // call.
     if (code === ERROR_CODE) {
       const error = readError(body, this.#errors);
       this.#pending.take(id)?.reject(error);

@@ -1,4 +1,7 @@
-/** The options and argument parsers that the `account` commands share for delivering new access keys. */
+/**
+ * The options and argument parsers that the `account` commands share for delivering new access keys. A *join
+ * file* packages the keys with the server's URL, for the account's owner to pass to `lockholm login`.
+ */
 import { Option } from 'commander';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { optionGroup } from '../terminal/options.ts';

@@ -16,6 +16,7 @@ import { Failure } from '../terminal/failure.ts';
 import { loadProfile, type Profile, type ProfileOptions, untrustedAdvice } from './api-profile.ts';
 
 const MAX_REPLY_BYTES = 256 * 1024 * 1024;
+/** A request fails if the server sends nothing for this long. */
 const IDLE_MS = 300_000;
 /** An unused connection is closed after five seconds, and does not keep the command running. */
 const POOL = { keepAlive: true, timeout: 5000 };
@@ -138,7 +139,7 @@ export class ApiClient {
     const path = s3Path(bucket, key, query);
     const reply = await this.#send('s3', { ...request, path });
     if (reply.status >= 300) throw xmlFailure(reply) ?? new ApiFailure(reply.status);
-    // A long copy or completion can fail after its status 200 was sent.
+    // A long copy, or the completion of a multipart upload, can fail after the server has sent status 200.
     const late = request.method !== 'GET' && reply.body.includes('<Error>') && xmlFailure(reply);
     if (late) throw late;
     return reply;

@@ -1,9 +1,10 @@
 /**
  * Finds the server and the credentials with which CLI commands call Lockholm's public APIs.
  *
- * This extends the standard resolution of AWS profiles in two ways. It also reads the client files in a local
- * data folder, and it keeps leftover environment variables of a test server from being mixed with a real
- * server's profile. There is no default endpoint, so a call never goes to AWS by accident.
+ * This extends the standard resolution of AWS profiles in two ways. It also reads the AWS config and
+ * credentials files that a server writes to its data folder, and it keeps leftover environment variables of a
+ * test server from being mixed with a real server's profile. There is no default endpoint, so a call never
+ * goes to AWS by accident.
  */
 
 import { join } from 'node:path';
@@ -61,7 +62,10 @@ export interface Profile {
   readonly caFile?: CaFile | undefined;
   /** Further TLS options, which take precedence over `ca`. */
   readonly tls?: ConnectionOptions | undefined;
-  /** The public key that verifies the server's audit log. `lockholm login` takes it from the join file. */
+  /**
+   * The public key that verifies the server's audit log. `lockholm login` takes it from the join file that
+   * the operator has sent.
+   */
   readonly logKey?: string;
 }
 
@@ -77,11 +81,12 @@ export type ProfileOptions = Pick<ServerOptions, 'data'> & OrUndefined<OptionsOf
 
 /**
  * The service whose endpoint a command uses by default. A command sends all its calls to one server, and that
- * must be the server with the keys: an emulator that serves other services lacks Lockholm's own API.
+ * must be the server with the KMS keys. A profile may send other services to an emulator, which lacks
+ * Lockholm's own API.
  */
 export const MAIN_SERVICE = 'kms';
 
-/** Whether a variable selects a profile or a server. */
+/** Whether an environment variable selects a profile or a server. */
 export const hasServerVariable = (env: Environment): boolean =>
   hasProfileVariable(env) || endpointVariable(env, MAIN_SERVICE) !== undefined;
 
@@ -89,8 +94,9 @@ export const hasServerVariable = (env: Environment): boolean =>
  * Returns the endpoint, Region and credentials for a command.
  *
  * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the
- * user's default profile. If they come without an endpoint, the data folder's is used. A profile that a
- * variable selects takes precedence over the access key `test` in the environment.
+ * user's default profile. If no endpoint is configured, the endpoint in the data folder is used. A profile
+ * that an environment variable selects takes precedence over a test server's access key (`test`) in the
+ * environment.
  * @throws Failure if the endpoint, the Region or the credentials are missing.
  */
 export async function loadProfile(
@@ -168,6 +174,7 @@ export async function selectProfile(
   const profiles = await findProfiles(options, env);
   const profile = resolveProfile(profiles, options.profile, env);
   if (!isChosen(options, env) || !isTestKey(env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY)) return profile;
+  // The profile as it resolves without the test server's variables.
   const alone = resolveProfile(profiles, options.profile, withoutVariables(env, TEST_VARIABLES));
   if (!isForRealServer(alone, service)) return profile;
   if (options.profile === undefined && !options.endpointUrl) requireOneServer(alone, env, service);
@@ -187,15 +194,18 @@ export async function findProfiles(options: ProfileOptions, env: Environment): P
   const local = await readProfiles([join(options.data, 'config'), join(options.data, 'credentials')]);
   const settings = settingsOf(local, name);
   if (!settings?.aws_access_key_id || !settings.aws_secret_access_key) return own;
-  // The API process can write these files, so drop any setting that would run a program or send a file.
+  // The API process can write these files, so drop any setting that would run a program or send a file's
+  // content to a server.
   const harmless = Object.entries(settings).filter(([key]) => LOCAL_SETTINGS.test(key));
   return { ...local, config: new Map([[name, Object.fromEntries(harmless)]]), credentials: new Map() };
 }
 
+/** The settings that are accepted from a profile in the data folder. */
 const LOCAL_SETTINGS = /^(?:aws_\w+|region|endpoint_url|ca_bundle|lockholm_log_key)$/;
 
 /**
- * The variables that users of `serve --dev` and LocalStack export. Their access key id and secret are `test`.
+ * The variables that users of `serve --dev` and LocalStack export. For such test servers, the access key id
+ * and the secret are both `test`.
  */
 const TEST_VARIABLES = /^AWS_(?:ENDPOINT_URL|ACCESS_KEY_ID$|SECRET_ACCESS_KEY$|REGION$|DEFAULT_REGION$)/;
 
@@ -236,7 +246,7 @@ export function untrustedAdvice(error: unknown, caFile: CaFile | undefined): str
 
 /**
  * The command that selects the first account's root access key, which `lockholm init` moves to the recovery
- * folder.
+ * folder, the offline folder from which the server can be restored.
  */
 export const USE_RECOVERY_CREDENTIALS = 'export AWS_SHARED_CREDENTIALS_FILE=RECOVERY_FOLDER/credentials';
 

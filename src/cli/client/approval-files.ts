@@ -1,6 +1,6 @@
 /**
- * Reads and writes the files of multi-party approval: requests, findings and rules. The name `-` stands for
- * standard input or output.
+ * Reads and writes the files of multi-party approval: requests, findings (a reviewer's verdict on an action
+ * that was run) and approval rules. The name `-` stands for standard input or output.
  */
 
 import { createReadStream } from 'node:fs';

@@ -35,7 +35,10 @@ export const withRequestOptions = optionGroup((command) =>
 
 export type RequestOptions = OptionsOf<typeof withRequestOptions>;
 
-/** Writes the request for a call and returns true. Returns false if the options ask for none. */
+/**
+ * Writes the approval request for a call, and returns true. Returns false if the options do not ask for a
+ * request.
+ */
 export async function writeRequest<Name extends OperatorName, const Given>(
   data: string,
   operation: Name,
@@ -57,8 +60,8 @@ export async function writeRequest<Name extends OperatorName, const Given>(
 }
 
 /**
- * Returns how to run a signed request. `backup retrieve` runs its own, because it needs the seal and a
- * profile.
+ * Returns how to run a signed request. A request of `backup retrieve` is run by that command itself, because
+ * it needs the server's seal and an AWS profile.
  */
 export const howToRun = (operation: string, file: string): string =>
   operation === 'RetrieveObjects'
@@ -79,8 +82,8 @@ export async function draftRequest<Name extends OperatorName, const Given>(
   });
   const file: SignedFile = JSON.parse(Request);
   const drafted = file.statement;
-  // Running a request also permits the seal change that it contains, so a compromised API process must not be
-  // able to add one to the draft.
+  // Check that the draft changes the seal only as the operator asked. Running a request also authorizes any
+  // change of the seal that it contains, so a compromised API process must not be able to add such a change.
   if (!isDeepStrictEqual(sealChangeOf(drafted.operation, drafted.input), sealChangeOf(operation, input)))
     throw new Failure(
       'The server drafted a change of the seal that you did not ask for. Treat it as compromised: SECURITY.md',
@@ -89,8 +92,8 @@ export async function draftRequest<Name extends OperatorName, const Given>(
 }
 
 /**
- * Shows a request or a finding on standard error. The file may be hostile, so line breaks in its fields are
- * escaped.
+ * Shows a request, or a finding (a reviewer's verdict on a request that was run), on standard error. The file
+ * may be hostile, so line breaks in its fields are escaped.
  */
 export function showFile({ statement, finding }: SignedFile, isDone = finding !== undefined): void {
   const { id, server, requester, reason, effects, input, notAfter } = statement;

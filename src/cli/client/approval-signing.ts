@@ -1,4 +1,7 @@
-/** Signs the request and finding files of multi-party approval with the user's SSH key. */
+/**
+ * Signs the files of multi-party approval with the user's SSH key: requests, and findings (a reviewer's
+ * verdict on a request that was run).
+ */
 
 import { spawnSync } from 'node:child_process';
 import { findSshSigner, sshFingerprint } from '../../base/crypto/ssh-signature.ts';

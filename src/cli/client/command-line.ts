@@ -6,6 +6,7 @@ import { resolve } from 'node:path';
 import { quoteForShell } from '../terminal/output.ts';
 import type { ProfileOptions } from './api-profile.ts';
 
+/** The options with which the current command has selected its server and credentials. */
 export type Target = Partial<ProfileOptions>;
 
 /** Returns the flags that select the target's server and credentials, without those that have defaults. */
@@ -23,13 +24,16 @@ function serverFlags({ data, profile, endpointUrl, region }: Target): readonly s
 export const commandLine = (target: Target, ...words: readonly string[]): string =>
   ['lockholm', ...words, ...serverFlags(target)].map(quoteForShell).join(' ');
 
+/** Matches the commands that call the public APIs, and so take `--profile`. */
 const API_COMMAND =
   /^lockholm (?:key(?:-store)? \w+|policy remove-statement|custody (?:ask|report)|account (?:secure|recipient)|xks \w+|machine remove)/;
 /**
- * Commands that use a profile from a join file. That profile has the server's address, so they need no flags.
+ * Matches the commands that use a profile which `lockholm login` has created from an operator's join file.
+ * That profile has the server's address, so these commands need no flags.
  */
 const WITH_JOINED_PROFILE = /^lockholm (?:login|account secure) .*--profile /;
 const AWS_COMMAND = /^aws \w+ [\w-]+/;
+/** Matches the commands that use the operator's socket, and so take only `--data`. */
 const OPERATOR_COMMAND = /^lockholm (?:admin reload|status$|(?:admin |account (?=access-key))?[\w-]+ [\w-]+)/;
 
 /**
@@ -43,7 +47,8 @@ export function withTarget(line: string, target: Target): string {
   if (WITH_JOINED_PROFILE.test(line)) return line;
   if (API_COMMAND.test(line)) return insert(API_COMMAND, target);
   if (!OPERATOR_COMMAND.test(line)) return insert(AWS_COMMAND, remote);
-  // These commands log in to the HSMs as the tenant's users, which the operator cannot do.
+  // Unlike other operator commands, `hsm` commands are not referred to the operator. They log in to the HSMs
+  // as the tenant's users, which the operator cannot do.
   if (line.startsWith('lockholm hsm ')) return data === undefined ? line : insert(/.+/, { data });
   if (remote.profile || remote.endpointUrl) return `Ask the operator to run: ${line}`;
   return data === undefined ? line : insert(OPERATOR_COMMAND, { data });

@@ -42,11 +42,12 @@ export async function callCustody<N extends keyof SharedApi, const Given extends
 
 /**
  * Whether a command acts as a tenant and not as the operator. AWS environment variables count only if there
- * is no data folder, because operators set them too.
+ * is no data folder, because operators also have those variables set.
  */
 export function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolean {
   if (profile !== undefined || endpointUrl !== undefined) return true;
   return hasServerVariable(process.env) && isMissingDefault(data);
 }
 
+/** Whether `data` is the default data folder, `./data`, and does not exist. */
 const isMissingDefault = (data: string): boolean => data === resolve('data') && !existsSync(data);

@@ -10,7 +10,7 @@ import { printNotice } from '../terminal/output.ts';
 import { progressLine } from '../terminal/progress.ts';
 import { type CustodyOptions, callCustody } from './custody-connection.ts';
 
-/** Fetches all pages of the report on a subject, or on everything. */
+/** Fetches all pages of the report on one resource (`subject`), or on all resources. */
 export async function fetchReport(
   options: CustodyOptions & { readonly signed?: string | undefined },
   subject: string | undefined,

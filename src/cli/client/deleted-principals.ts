@@ -24,5 +24,6 @@ export const withoutDeletedPrincipals = <Statement extends WithPrincipals>(
     const live = [AWS].flat().filter((name) => !isUniqueId(name));
     const left = live.length === 0 ? others : { ...others, AWS: live };
     if (Object.keys(left).length > 0) return [{ ...statement, [element]: left }];
+    // No principal is left. An empty `Principal` matches no caller, and an empty `NotPrincipal` matches all.
     return element === 'Principal' ? [] : [{ ...statement, NotPrincipal: undefined, Principal: '*' }];
   });

@@ -1,6 +1,6 @@
 /**
- * Resolves the account names and validates the order ids in command-line arguments. The server validates ids
- * too, but its error messages only show a regular expression.
+ * Resolves the account names and validates the ids of legal orders in command-line arguments. The server
+ * validates ids too, but its error messages only show a regular expression.
  */
 
 import { type Command, InvalidArgumentError } from 'commander';
@@ -12,7 +12,8 @@ import type * as operatorClient from './operator-client.ts';
 export const ACCOUNT_HELP = 'the account’s name or 12-digit ID';
 
 /**
- * Loads the operator client. main.ts supplies this, so that a command without an account does not load it.
+ * Loads the operator client. main.ts supplies this, so that a command without an account argument does not
+ * load it.
  */
 type LoadClient = () => Promise<typeof operatorClient>;
 

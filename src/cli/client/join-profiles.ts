@@ -33,7 +33,8 @@ export async function saveProfiles(file: JoinFile, wanted: string | undefined): 
   const profiles = profilesOf(file, wanted);
   const missing: (readonly [path: string, section: string])[] = [];
   for (const [name, key] of profiles) {
-    // The endpoint comes first, because clients would send the calls of a profile without one to AWS.
+    // The config file is written first. With credentials but no endpoint, clients would send their calls to
+    // AWS.
     const sections = [
       [config, configSection(name, endpoint, region) + trust + s3ControlSection(name, endpoint)],
       [credentials, credentialsSection(name, key)],
@@ -63,8 +64,8 @@ export const trustSettings = (
   (ca ? `ca_bundle = ${caFileOf(config, ca)}\n` : '') + (logKey ? `lockholm_log_key = ${logKey}\n` : '');
 
 /**
- * Whether a config or credentials file has the profile. AWS's clients allow quotes and more spaces in a
- * header.
+ * Whether a config or credentials file has the profile. Like AWS's clients, this ignores quotes and extra
+ * spaces in a section's header.
  */
 export function namesProfile(text: string, name: string): boolean {
   const plain = text.replace(/["']/g, '').replace(/[ \t]+/g, ' ');
@@ -72,8 +73,8 @@ export function namesProfile(text: string, name: string): boolean {
 }
 
 /**
- * Warns about environment variables that would override a new profile: its endpoint, its Region, or those in
- * `more`.
+ * Warns about environment variables that would override a new profile: the variables for the endpoint and the
+ * Region, and those named in `more`.
  */
 export function warnOfOverrides(more: readonly string[]): void {
   for (const name of [
@@ -99,6 +100,9 @@ function profilesOf({ account, name, administrator, root }: JoinFile, wanted: st
     : [[base, administrator] as const, [`${base}-root`, root] as const];
 }
 
+/**
+ * Whether the file still needs the section. Rejects with Failure if it has a different profile of that name.
+ */
 async function isMissing(path: string, name: string, section: string): Promise<boolean> {
   const text = (await readFileIfExists(path)) ?? '';
   if (`\n${text}`.includes(`\n${section}`)) return false;

@@ -4,6 +4,7 @@ import type { UseQuestion, UseReport } from '../../server/key-host/use-report.ts
 import type { MachineState } from '../../server/supervisor/machine-socket.ts';
 import { callUnchecked } from './operator-client.ts';
 
+/** The result of each operation of a key host. */
 interface Answers {
   readonly DescribeKeyHost: KeyHostState;
   readonly CutOff: CutOff;

@@ -39,8 +39,8 @@ export async function importParameters(api: ApiClient, { KeyId }: Key) {
 }
 
 /**
- * Imports wrapped material, and keeps a future expiry date. If the key had material, KMS accepts only the
- * same again.
+ * Imports wrapped material, and keeps the key's expiry date if that is in the future. If the key had material
+ * before, KMS accepts only that same material.
  */
 export async function importMaterial(
   api: ApiClient,

@@ -50,14 +50,14 @@ export async function listenPrivately(
       `${path} ${found.isSocket() ? 'is being served already' : 'exists'}. Choose another path with --socket.`,
     );
   if (found) await rm(path);
-  // The socket is bound before `listen` returns, so it never has a wider mode. A later chmod would follow
-  // links.
+  // Set the mode through the umask, so that the socket never has a wider mode. This works because the socket
+  // is bound before `listen` returns. A later chmod would follow links.
   const before = process.umask(group === undefined ? 0o177 : 0o117);
   server.listen(path);
   process.umask(before);
   await once(server, 'listening');
   if (owner === undefined && group === undefined) return;
-  // Node cannot look up the names of users and groups.
+  // Run chown(1), because Node cannot look up the names of users and groups.
   const owners = `${owner ?? ''}${group === undefined ? '' : `:${group}`}`;
   await promisify(execFile)('chown', ['-h', '--', owners, path]).catch(({ stderr, message }) => {
     server.close();

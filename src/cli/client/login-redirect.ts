@@ -8,7 +8,7 @@
  * server's path, and a code that arrives on that path during a login to another server is not redeemed.
  */
 
-/** Providers need the exact redirect, so the port is fixed. */
+/** The port is fixed, because identity providers require the exact redirect URI. */
 export const REDIRECT_PORT = 4568;
 
 export const redirectFor = (origin: string, port = REDIRECT_PORT): string =>

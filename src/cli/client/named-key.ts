@@ -23,8 +23,8 @@ export interface KeyPlan {
   /** Replaces the plain call of CreateKey, such as to add a key policy. */
   create?(request: kms.CreateKeyRequest): Promise<kms.CreateKeyResponse>;
   /**
-   * Finishes the key's setup, and MUST be safe to repeat. Unless `isNew`, the key already had the alias and
-   * may be in use.
+   * Finishes the key's setup, and MUST be safe to repeat. If `isNew` is false, the key already had the alias,
+   * and may be in use.
    */
   complete(key: Key, isNew: boolean): Promise<void>;
 }
@@ -68,8 +68,9 @@ export const createNamedKey = (api: ApiClient, plan: KeyPlan): Promise<TaskResul
     const named = await findKey(api, alias);
     const difference = named && differenceOf(named, request);
     if (difference !== undefined) throw aliasTaken(alias, difference);
-    // This command never leaves an alias on an empty key. Its creator's policy could give access to the
-    // imported material.
+    // Refuse an existing key that awaits its first import. This command never leaves an alias on such a key,
+    // so another user may have created it, with a policy that would give that user access to the imported
+    // material.
     if (named?.Origin === 'EXTERNAL' && named.CurrentKeyMaterialId === undefined)
       throw aliasTaken(alias, 'it is an empty key that was created in another way');
     if (named !== undefined) await plan.complete(named, false);
@@ -92,7 +93,8 @@ async function setUpKey(api: ApiClient, plan: KeyPlan, progressFile: string): Pr
   );
   await writeState(progressFile, { KeyId });
   await plan.complete(key, true);
-  // If only the response is lost, the key has its alias and may be in use, so deleting it would be unsafe.
+  // Stop suggesting deletion from here on. If only the response of CreateAlias is lost, the key has its alias
+  // and may be in use, so deleting it would be unsafe.
   recordChange(`The key ${KeyId}`, 'may have no alias yet. Run the command again to finish it.');
   await api.call(kms, 'CreateAlias', { AliasName: plan.alias, TargetKeyId: KeyId });
   recordChange(`The key ${KeyId}`, `was created as ${plan.alias}.`);

@@ -43,11 +43,14 @@ export interface NewKey {
   readonly endpoint: string;
   /** The default Region of the profile. */
   readonly region: string;
-  /** The path of the CA of `--tls auto`, if the server uses that. */
+  /** The path of the CA of `--tls auto`, if the server issues its own certificate. */
   readonly caFile?: string | undefined;
 }
 
-/** Returns the request fields for a join file. Rejects with a Failure if the file could not be written. */
+/**
+ * Returns the request fields for a join file. Rejects with a Failure if `--out` names a file that exists or
+ * is not writable.
+ */
 export async function joinInput({ out, url, ca, request }: KeyOptions & { readonly request?: string }) {
   if ((url ?? ca) !== undefined && (out ?? request) === undefined)
     throw new Failure('--url and --ca need --out or --request.', EXIT_USAGE);
@@ -114,8 +117,8 @@ const writeJoinFile = (file: string, text: string): Promise<void> =>
   });
 
 /**
- * Prints how to use a plaintext join file. Only a server without custodians writes one, so it has no join
- * code.
+ * Prints how to use an unencrypted join file. Only a server without custodians (multi-party approval) writes
+ * such a file, so there is no join code to verify it with.
  */
 const showJoinFile = (file: string, { account, endpoint, administrator }: JoinFile): void =>
   print(

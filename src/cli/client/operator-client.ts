@@ -33,8 +33,8 @@ export const callOperator = <Name extends OperatorName, const Given>(
 ): Promise<OperatorOutput<Name>> => callUnchecked(data, operation, input, silentMs, signal);
 
 /**
- * Like `callOperator`, but also sends `approval`: the request that the custodians signed, as JSON, if there
- * is one.
+ * Like `callOperator`, but also sends `approval`: the request that the custodians (the approvers in
+ * multi-party approval) have signed, as JSON.
  */
 export const callApproved = <Name extends OperatorName, const Given>(
   data: string,
@@ -54,8 +54,9 @@ export async function callUnchecked<Output>(
 ): Promise<Output> {
   const change = sealChangeOf(operation, input);
   const seal = change && (await callUnchecked<SealState>(data, 'DescribeSeal', {}));
-  // A change of the seal needs a permit file beside the seal. A key host accepts only a permit that was
-  // written on its own machine, so none is written here in that case.
+  // A change of the seal must be authorized by a *permit*, a file that is written beside the seal for the
+  // duration of the call. If the seal is on a key host, no permit is written here, because the key host
+  // accepts only a permit from its own machine.
   using _ = change && seal && seal.KeyHost === undefined ? permitChange(seal.Path, change) : undefined;
   const call = { method: 'POST', path: `/${operation}`, body: JSON.stringify(input), silentMs, signal };
   const { status, body } = await post(data, call).catch((error) => {
@@ -72,8 +73,8 @@ export async function callUnchecked<Output>(
 }
 
 /**
- * Like `callOperator`, but returns undefined if the server is unreachable, for commands that work without
- * one.
+ * Like `callOperator`, but returns undefined if the server is unreachable, for commands that also work
+ * without a server.
  */
 export async function callOperatorIfRunning<Name extends OperatorName, const Given>(
   data: string,
@@ -89,8 +90,9 @@ export async function callOperatorIfRunning<Name extends OperatorName, const Giv
 }
 
 /**
- * Returns an extra line for an error message if the server on `data` is sealed or in recovery mode, and
- * otherwise an empty string. In both states, the server's port is closed.
+ * Returns an extra line for an error message if the server on `data` is sealed (waiting for its root key) or
+ * in recovery mode (waiting for the operator after a rollback), and otherwise an empty string. In both
+ * states, the server's port is closed.
  */
 export const sealedHint = (data: string): Promise<string> =>
   callOperator(data, 'DescribeSeal', {}, 2000).then(
@@ -100,7 +102,8 @@ export const sealedHint = (data: string): Promise<string> =>
   );
 
 /**
- * The health check's response if the server is not ready. In recovery mode it has `hold` instead of `reason`.
+ * The health check's response if the server is not ready. In recovery mode it has `hold`, the cause of that
+ * mode, instead of `reason`.
  */
 interface Unready {
   readonly reason?: string;

@@ -15,6 +15,7 @@ export async function entriesOfPerson<Entry extends { readonly Principal: string
   if (who === undefined) return entries;
   const person = parsePerson(who);
   if (person !== undefined) return entries.filter(({ Principal }) => isPerson(person, Principal));
+  // `who` may also be a principal exactly as an entry shows it.
   const printed = entries.filter(({ Principal }) => Principal === who);
   if (printed.length > 0) return printed;
   const { Accounts = [] } = (await callOperatorIfRunning(data, 'ListAccounts', {})) ?? {};

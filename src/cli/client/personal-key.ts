@@ -1,7 +1,7 @@
 /**
- * Locates the user's personal age key. It decrypts everything that is delivered to that person: a join file,
- * a new root access key, and a Shamir share of the seal. Approvals are signed with a different key, because
- * this one may be used on the server.
+ * Locates the user's personal age key. It decrypts everything that is delivered to that person: a join file
+ * with an account's access keys, a new root access key, and a Shamir share for unsealing the server.
+ * Approvals are signed with a different key, because this one may be used on the server.
  */
 import { statePath } from '../installation/user-state.ts';
 

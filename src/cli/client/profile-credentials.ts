@@ -1,6 +1,6 @@
 /**
  * Gets temporary credentials for commands that call a Lockholm server. Roles are assumed at that server's
- * STS. AWS's SDK is loaded only for the sources that belong to AWS.
+ * STS. AWS's SDK is loaded only for credential sources at AWS itself, such as IAM Identity Center.
  */
 import type { AwsCredentials } from '../../base/aws/credentials.ts';
 import { ProfileError } from '../../base/aws/profiles/errors.ts';

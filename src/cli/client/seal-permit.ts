@@ -1,6 +1,7 @@
 /**
- * Writes the permit for a change of the seal: a file beside the seal that authorizes exactly that change.
- * keys/seal/permit.ts explains why it is required.
+ * Writes the *permit* for a change of the seal (the file that protects the root key). A permit is a file
+ * beside the seal that authorizes exactly one change. The API process cannot write there, so it cannot change
+ * the seal on its own (keys/seal/permit.ts).
  */
 
 import { rmSync } from 'node:fs';
@@ -11,7 +12,7 @@ import { writePermit } from '../../keys/seal/permit.ts';
 import type { NewSlot, SealChange } from '../../keys/seal/state.ts';
 import { Failure } from '../terminal/failure.ts';
 
-/** Returns the change of the seal that a call of the operator asks for, if any. */
+/** Returns the change of the seal that a call of the operator API asks for, if any. */
 export function sealChangeOf(operation: string, input: unknown): SealChange | undefined {
   const { Approval: _, ...members } = Object(input);
   if (operation === 'AddSealSlot') return { change: 'add', slot: members as NewSlot };
@@ -21,7 +22,8 @@ export function sealChangeOf(operation: string, input: unknown): SealChange | un
 
 /**
  * Permits the change until the result is disposed. The path `seal` comes from the API process, which may be
- * compromised, so root acts as the owner of that file. Throws Failure.
+ * compromised, so a command that runs as root writes with the permissions of that file's owner. Throws
+ * Failure.
  */
 export function permitChange(seal: string, change: SealChange): Disposable {
   try {

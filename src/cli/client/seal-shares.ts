@@ -1,12 +1,17 @@
-/** Decrypts the shares of a seal's quorum with a share holder's age key. */
+/**
+ * Decrypts Shamir shares for unsealing the server. The seal stores each share encrypted to its holder's age
+ * key.
+ */
 import { decryptWithIdentities } from '../../base/crypto/age.ts';
 import type { SealState } from '../../keys/seal/state.ts';
 import { Failure } from '../terminal/failure.ts';
 
+/** The command for an age key that this file cannot use, such as one with a passphrase. */
 export const WITH_AGE = 'lockholm seal share NAME | age --decrypt -i KEY-FILE | lockholm seal unseal';
 
 /**
- * Returns the shares that the keys in the file `path` can decrypt. Rejects with a Failure if there is none.
+ * Returns the shares that the private keys in `identities` can decrypt. `path` names their file in messages.
+ * Rejects with a Failure if the keys decrypt no share.
  */
 export async function decryptShares(
   path: string,

@@ -24,7 +24,7 @@ export const showStep = (step: string): void => printNotice(`${step}...`);
 
 /**
  * Runs `work`, and passes it the path of a file in which it may record its progress. Rejects with a Failure
- * if another command of this user is working on `subject`.
+ * if another command of this user is working on `subject`, such as the same alias.
  */
 export async function withTaskLock<T>(
   api: ApiClient,

@@ -7,6 +7,7 @@ import type { HsmState } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 
+/** Advice for an operation that needs all HSMs of a cluster, while one HSM is unavailable. */
 const MISSING_MEMBER =
   'Every HSM of the cluster has to take part: lockholm hsm member list shows which does not. ' +
   'Bring it back (start its machine, then lockholm hsm unlock), or delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id MISSING_HSM';

@@ -19,6 +19,7 @@ export interface Answer {
 export interface ChangeAnswer {
   readonly data: object;
   readonly text: string;
+  /** The HSMs of the cluster that have not confirmed the change. */
   readonly unreached: Unreached;
 }
 

@@ -2,13 +2,16 @@ import type { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 
-/** The cluster's quorum has not approved a step yet. Every command can be run again after this failure. */
+/**
+ * Thrown if a step needs approval by a quorum of the cluster's administrators, and does not have it yet. The
+ * user can run the command again after the approval.
+ */
 export class ApprovalNeeded extends Failure {}
 
 /**
  * Converts an HSM's request for approval to a Failure, and completes the command at the end of its message.
- * The command names `address`, because only that HSM has the request, and the approvers' profiles may lack
- * it.
+ * The command names the HSM at `address`, because only that HSM has the request, and the approvers' saved
+ * profiles may lack its address.
  */
 export const approvalNeeded = (error: HsmError, address: string): ApprovalNeeded =>
   new ApprovalNeeded(

@@ -1,7 +1,7 @@
 /**
  * Pins the keys of HSM clusters for this user, much as SSH pins host keys. A cluster key certifies the
- * cluster's HSMs. Clusters that started from the same first key form a family. See
- * docs/internals/decisions/cluster-key.md.
+ * cluster's HSMs. It can be replaced, and clusters whose keys descend from the same first key form a
+ * *family*. See docs/internals/decisions/cluster-key.md.
  *
  * An impostor can choose its cluster id, and may hold the first key of another family. So pins are looked up
  * by cluster id, by family and by address.
@@ -17,7 +17,7 @@ const CLUSTER_ID = /^cluster-[0-9a-zA-Z]+$/;
 const FOLDER = 'cluster-keys';
 /**
  * The pins that could not be saved, by file name. They still protect this process, which may be a
- * long-running bridge.
+ * long-running `lockholm hsm pkcs11`.
  */
 const unsaved = new Map<string, string>();
 
@@ -38,6 +38,7 @@ export async function checkPins(
   address: string,
   given: Pick<Selection, 'clusterId' | 'clusterKey'>,
 ): Promise<void> {
+  // The cluster's current key, according to the HSM.
   const [shown = ''] = peer.clusterKeys;
   const addressFile = `at-${encodeURIComponent(address)}`;
   const [pins, lastThere] = await Promise.all([readPins(), read(addressFile)]);
@@ -56,11 +57,15 @@ export async function checkPins(
 const pinsOfFamily = ({ clusterKeys }: HsmPeer, pins: ReadonlyMap<string, Pin>): readonly Pin[] =>
   [...pins.values()].filter(({ family }) => family === clusterKeys.at(-1));
 
+/**
+ * Whether the HSM's cluster key is consistent with the pins. `expected` is the id of the cluster that the
+ * user named, or that was last seen at this address.
+ */
 function isUnderPins(peer: HsmPeer, pins: ReadonlyMap<string, Pin>, expected = '') {
   const { clusterId, clusterKeys } = peer;
   const isUnder = ({ key }: Pin): boolean => clusterKeys.includes(key);
-  // A pin of the first key is not binding, because a cluster can be reinitialized with another until it is
-  // activated.
+  // Ignore a cluster's pin if it is of the first key. Until a cluster is activated, it can be reinitialized
+  // with another first key.
   const binding = [clusterId, expected].flatMap((id) => pins.get(id) ?? []).filter((p) => p.key !== p.family);
   const related = pinsOfFamily(peer, pins);
   return binding.every(isUnder) && (related.length === 0 || related.some(isUnder));

@@ -1,7 +1,7 @@
 /**
- * Cluster profiles: a user's saved addresses, trust anchor and file paths for an HSM cluster, so that
- * `lockholm hsm` commands need fewer options. A profile contains no secret. See
- * docs/kms/cloudhsm-clusters.md, "Saved profiles".
+ * Cluster profiles: a user's saved addresses, trust anchor (the CA certificate that authenticates the HSMs)
+ * and file paths for an HSM cluster, so that `lockholm hsm` commands need fewer options. A profile contains
+ * no secret. See docs/kms/cloudhsm-clusters.md, "Saved profiles".
  */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -16,17 +16,20 @@ export interface ClusterProfile {
   readonly clusterId: string;
   /** Addresses, as `host:port`. */
   readonly hsms: readonly string[];
-  /** The name of its key store, and the URL of that store's server. */
+  /** The name of the cluster's custom key store, and the URL of that store's server. */
   readonly keyStore?: string;
   readonly server?: string;
   /** The HSMs' host name as the user gave it. It overrides the one that the server reports. */
   readonly host?: string | undefined;
-  /** Absolute paths. The files may be missing, because the user can store them offline. */
+  /**
+   * The absolute paths of the files with the administrator's password and the unlock code. The files may be
+   * missing, because the user can store them offline.
+   */
   readonly passwordFile?: string | undefined;
   readonly unlockCodeFile?: string | undefined;
   /** The address of the HSM that holds the user's latest request for approval. It is tried first. */
   readonly preferredHsm?: string;
-  /** Set from before the activation until the unlock code is stored. */
+  /** Set just before the cluster is activated, and cleared once its unlock code is stored. */
   readonly isActivating?: boolean;
 }
 
@@ -67,8 +70,8 @@ export async function listClusterProfiles(): Promise<readonly ClusterProfile[]> 
 }
 
 /**
- * Records an HSM that `anchor` has authenticated. This never replaces a saved anchor, because any CA can
- * claim any id.
+ * Saves the address of an HSM that the CA certificate `anchor` has authenticated. This never replaces a saved
+ * trust anchor, because any CA can claim any cluster id.
  */
 export async function rememberHsm(clusterId: string, anchor: string, address: string): Promise<void> {
   try {
@@ -79,7 +82,7 @@ export async function rememberHsm(clusterId: string, anchor: string, address: st
     if (!profile.hsms.includes(address))
       await saveClusterProfile({ ...profile, hsms: [...profile.hsms, address] });
   } catch {
-    // Without a writable home folder, the user has to repeat the options.
+    // Ignore the error. Without a writable home folder, the user has to repeat the options.
   }
 }
 

@@ -79,8 +79,8 @@ function onNamedHost(reported: HsmAddress, named: string): HsmAddress {
 }
 
 /**
- * Returns the cluster's saved profile, or throws a Failure. The trust anchor that the server reports is never
- * used instead, because a hostile server could then receive the administrator's password.
+ * Returns the cluster's saved profile, or throws a Failure. The trust anchor (CA certificate) that the server
+ * reports is never used instead, because a hostile server could then receive the administrator's password.
  */
 export async function requireProfile(clusterId: string): Promise<ClusterProfile> {
   const profile = await readClusterProfile(clusterId);
@@ -133,7 +133,8 @@ export function adminSessions(
 
 /**
  * Returns the saved password file, if it was saved for this key store and server. The server reports which
- * cluster a store uses, and a hostile one could name another cluster to get it connected.
+ * cluster a store uses, and a hostile server could name another cluster, so that the command would connect
+ * that cluster to KMS.
  */
 function savedPassword(
   { clusterId, keyStore, server, passwordFile }: ClusterProfile,
@@ -149,8 +150,8 @@ function savedPassword(
 }
 
 /**
- * Creates `kmsuser` or resets its password, and returns the password. It is not saved, because KMS replaces
- * it.
+ * Creates `kmsuser`, the HSM user as which KMS logs in, or resets its password, and returns the password. The
+ * password is not saved, because KMS replaces it.
  */
 export async function resetKmsUser({ connection }: HsmSession): Promise<string> {
   showStep('Setting the password with which KMS logs in to the HSMs');

@@ -1,4 +1,7 @@
-/** Connects a `lockholm hsm` command to all selected HSMs, or to the first one that is unlocked. */
+/**
+ * Connects a `lockholm hsm` command to all selected HSMs, or to the first one that is unlocked. After a
+ * restart, an HSM may be *locked*: it cannot use its keys until it gets its unlock code.
+ */
 import { addressText } from '../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import type { Trust } from '../../keys/hsm/client/trust.ts';
@@ -14,7 +17,7 @@ import { readAnchor, type Selection, type Target, targetsOf } from './selection.
 export interface ConnectedHsm {
   readonly connection: HsmConnection;
   readonly target: Target;
-  /** For messages: its id and address. */
+  /** The HSM's id and address, for messages. */
   readonly where: string;
 }
 
@@ -42,8 +45,9 @@ export async function connectToHsm(
 }
 
 /**
- * Returns how to authenticate an HSM. If the server reported the key of the cluster's certificate (`family`),
- * other clusters of the same CA are refused.
+ * Returns how to authenticate an HSM. If the server has reported the fingerprint of the key in the cluster's
+ * certificate (`family`), HSMs of other clusters are refused, even if the same CA has signed their
+ * certificates.
  */
 async function trustOf(
   { family }: Target,
@@ -105,7 +109,7 @@ export const withHsmAt = async <T>(
   work: (hsm: ConnectedHsm) => Promise<T>,
 ): Promise<T> => withHsm(await connectToHsm(target, selection, false), work);
 
-/** Whether the HSM is down, locked or expired, so that a later attempt may succeed. */
+/** Whether the HSM is down or locked, or its certificate has expired, so that a later attempt may succeed. */
 export const isTemporary = ({ cause }: Failure): boolean =>
   cause instanceof HsmError &&
   (cause.code === 'unavailable' || cause.detail?.kind === 'locked' || cause.detail?.kind === 'expired');

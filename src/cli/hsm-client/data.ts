@@ -12,8 +12,9 @@ import { parsePath } from '../terminal/path-argument.ts';
 /**
  * Adds `--data-path` and `--data`, whose value is stored as `inlineData`.
  *
- * This MUST be applied after `addLoginOptions`, because it takes over that group's `--data`. In these
- * commands, only LOCKHOLM_DATA or the configuration file names the data folder.
+ * This MUST be applied after `addLoginOptions`, because it redefines that group's `--data`, which otherwise
+ * names the data folder. In these commands, only LOCKHOLM_DATA or the configuration file names the data
+ * folder.
  */
 export const addDataOptions = optionGroup((command, what: string) => {
   const folder = command.options.find(({ long }) => long === '--data');

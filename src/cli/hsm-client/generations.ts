@@ -1,7 +1,7 @@
 /**
- * Detects the rollback of an HSM's files. An HSM's store has a generation number, which only increases, and
- * this module saves the one that the user saw at the last login. A lower number at the next unlock means that
- * an attacker or a restore has brought back old files, in which deleted users and keys may still exist.
+ * Detects the rollback of an HSM's files. Those files have a *generation*, a counter that only increases, and
+ * this module saves its value at each login. A lower number at the next unlock means that an attacker or a
+ * restore has brought back old files, in which deleted users and keys may still exist.
  */
 
 import { readFileIfExists } from '../../base/files/durable-file.ts';

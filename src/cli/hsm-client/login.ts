@@ -59,6 +59,7 @@ export async function withUserSession<T>(
 export interface Credentials {
   readonly user: string;
   readonly password: string;
+  /** The HSM's unlock code. Proving it skips the delay that follows failed logins. */
   readonly unlockCode?: string;
   /** The role that the user is expected to have. */
   readonly role?: string;
@@ -94,8 +95,8 @@ export async function credentials(options: LoginOptions): Promise<Credentials> {
 }
 
 /**
- * Logs in, and records the HSM's generation to detect a later rollback. Rejects with a Failure for a wrong
- * password.
+ * Logs in, and records the HSM's generation (a counter that only increases), to detect a later rollback of
+ * its files. Rejects with a Failure for a wrong password.
  */
 export async function login(
   hsm: ConnectedHsm,

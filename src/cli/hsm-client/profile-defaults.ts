@@ -18,16 +18,18 @@ import {
 import type { LoginOptions } from './login.ts';
 import { parseAddress } from './selection.ts';
 
+/** The options that the user has given. */
 type Given = Partial<LoginOptions> & {
   readonly data: string;
   readonly keyStore?: string;
+  /** The address of an HSM that is joining the cluster. */
   readonly joining?: HsmAddress;
 };
 type Clusters = HsmClusters['Clusters'];
 
 /**
- * Sets the missing options from the saved profile. The profile is ignored if the user supplies a trust
- * anchor, so that saved secrets go only to HSMs of the saved CA.
+ * Sets the missing options from the saved profile. The profile is ignored if the user supplies a trust anchor
+ * (the CA certificate that authenticates the HSMs), so that saved secrets go only to HSMs of the saved CA.
  */
 export async function applyClusterProfile(command: CommandUnknownOpts): Promise<void> {
   if (!command.options.some(({ long }) => long === '--hsm')) return;
@@ -60,7 +62,8 @@ async function savedOptions(command: CommandUnknownOpts, given: Given) {
     given,
     local,
   );
-  // The local server also has the addresses of HSMs that were replaced since the profile was saved.
+  // Prefer the local server's addresses to the saved ones, because HSMs may have been replaced since the
+  // profile was saved.
   const isLookedUp = host === undefined && local.some(({ ClusterId }) => ClusterId === clusterId);
   const usesPassword =
     isForAdmin(command) &&
@@ -106,5 +109,6 @@ function selectProfile(all: readonly ClusterProfile[], given: Given, local: Clus
   );
 }
 
+/** Returns the items that pass the test, or all items if none does. */
 const prefer = <T>(all: readonly T[], test: (item: T) => unknown): readonly T[] =>
   all.some(test) ? all.filter(test) : all;

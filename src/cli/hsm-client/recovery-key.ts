@@ -35,8 +35,8 @@ export async function createRecoveryKey(file: string): Promise<RecoveryKey> {
 }
 
 /**
- * Returns the keys in a folder's files `recovery-key*.txt`. A tenant with several machines may have one of
- * each.
+ * Returns the keys in a folder's files `recovery-key*.txt`. A tenant with several machines may have a key for
+ * each machine.
  */
 export async function recoveryKeysIn(folder: string): Promise<readonly RecoveryKey[]> {
   const names = (await readdir(folder).catch(() => [])).filter((name) => /^recovery-key.*\.txt$/.test(name));

@@ -18,16 +18,19 @@ import { parsePath } from '../terminal/path-argument.ts';
 import { parseSecrets } from '../terminal/secrets-file.ts';
 import { fingerprint } from './fingerprint.ts';
 
-/** Which HSMs to reach, and how to authenticate them. `clusterKey` replaces the pinned fingerprint. */
+/**
+ * Which HSMs to reach, and how to authenticate them. `trustAnchor` is the path of the CA certificate, and
+ * `clusterKey` overrides the saved fingerprint of the cluster's key.
+ */
 export interface Selection extends OptionsOf<typeof addHsmOptions> {
   /**
-   * Trusted instead of the trust anchor, for commands with this option: SHA-256 of the public key,
-   * hexadecimal.
+   * The SHA-256 of an HSM's public key, in hexadecimal. If it is set, the HSM is authenticated by that key
+   * instead of by the CA. Only some commands have this option.
    */
   readonly identity?: string;
   /**
-   * Accepts expired certificates if the cluster key is pinned. Only the commands needed for a renewal set
-   * this.
+   * Accepts expired certificates if the fingerprint of the cluster's key is known. Only the commands needed
+   * for a renewal set this.
    */
   readonly allowExpired?: true;
 }
@@ -37,7 +40,7 @@ const withTrustAnchor = setElsewhere<{ trustAnchor: string }>();
 /** An HSM to connect to. */
 export interface Target {
   readonly address: HsmAddress;
-  /** This and the following members are set only if the HSM was looked up through the server. */
+  /** This and the following fields are set only if the HSM was looked up through the server. */
   readonly hsmId?: string;
   /** SHA-256 of the HSM's public key, in hexadecimal, as reported by its host. */
   readonly identity?: string;

@@ -1,7 +1,10 @@
 /** Finds and reports the HSMs of a cluster that have not confirmed a change. */
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 
-/** The members that have not confirmed a command's change. If there are any, the command exits with 3. */
+/**
+ * The HSMs (*members* of the cluster) that have not confirmed a command's change. If there are any, the
+ * command exits with 3.
+ */
 export interface Unreached {
   readonly members: readonly string[];
   /** A sentence about what remains possible on those members. */
@@ -11,7 +14,7 @@ export interface Unreached {
 export const UNREACHED_HELP = '\nExit code 3: the change is stored, but some HSMs have not confirmed it.';
 
 /**
- * Returns the members that may have missed the last change, for calls that return no receipt. An HSM
+ * Returns the members that may have missed the last change, for calls whose reply does not list them. An HSM
  * disconnects a member that does not confirm a change, and lists it as online again only after it has caught
  * up.
  */

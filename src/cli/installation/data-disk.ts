@@ -4,8 +4,9 @@ import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 
 /**
- * Returns a folder that is on the same disk as `path` and has data that the seal decrypts, if any. The data
- * folder of a cluster node does not count, because it has no keys.
+ * Returns a folder that is on the same disk as `path`, and whose data could be decrypted with the seal (the
+ * file that protects the root key). Returns undefined if there is no such folder. The data folder of a
+ * high-availability node does not count, because its keys are in PostgreSQL.
  */
 export function findDataBeside(
   path: string,

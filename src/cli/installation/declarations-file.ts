@@ -14,17 +14,20 @@ import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 /** An item of the setting `facts`, without its author and date. */
 export type DeclaredItem = Readonly<Record<string, string>>;
 
+/** A change of the declared facts: which to remove, and which to add. */
 export interface Replacement {
   /**
-   * Patterns for earlier answers to the same question. A fact that has all fields of a pattern is removed.
+   * Patterns for the facts to remove, which are earlier answers to the same question. A fact is removed if it
+   * has all fields of a pattern.
    */
   readonly instead: readonly DeclaredItem[];
   readonly facts: readonly DeclaredItem[];
 }
 
+/** Who has declared a fact, and when. */
 export interface DeclaredBy {
   readonly by: string;
-  /** ISO 8601. */
+  /** The date of the declaration, in ISO 8601. */
   readonly at: string;
 }
 
@@ -115,8 +118,8 @@ export class DeclarationsFile {
 }
 
 /**
- * Whether `known` already states `fact`. A party is described once, so `party` facts are compared by name
- * only.
+ * Whether `known` already states `fact`. A party (a person or company) is described only once, so `party`
+ * facts are compared by name only.
  */
 const isKnown = (known: DeclaredItem, fact: DeclaredItem): boolean =>
   hasAll(known, fact.fact === 'party' ? { fact: 'party', party: fact.party ?? '' } : fact);

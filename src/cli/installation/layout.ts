@@ -34,11 +34,13 @@ export function filesBeside(settings: string) {
 
 export type Layout = ReturnType<typeof filesBeside>;
 
+/** The name of the installation's folder in the home folder, for each value of `layoutFor`'s `manager`. */
 const HOME_FOLDERS = { 'system-for-root': 'lockholm-server', user: 'lockholm-hsms' };
 
 /**
  * Returns the layout of an installation in `folder`. Without a folder, root gets a system-wide installation,
- * and other users get one in their home folder. If `manager` is `user`, root gets one in its home folder too.
+ * and other users get one in their home folder. If `manager` is `user`, as for a tenant's HSM host, root also
+ * gets an installation in its home folder.
  */
 export const layoutFor = (
   folder: string | undefined,
@@ -50,7 +52,10 @@ export const layoutFor = (
       : join(folder ?? join(homedir(), HOME_FOLDERS[manager]), DEFAULT_FILE),
   );
 
-/** Returns the default paths of the data, the seal, the backup and the recovery folder. */
+/**
+ * Returns the default paths of the data, the seal, the backup and the recovery folder, which holds the copies
+ * that a restore needs.
+ */
 export const defaultPlaces = ({ isSystem, folder }: Layout) => ({
   data: join(isSystem ? '/var/lib/lockholm' : folder, 'data'),
   seal: join(isSystem ? '/var/lib/lockholm-seal' : join(folder, 'seal'), 'seal'),
@@ -62,8 +67,8 @@ export const defaultPlaces = ({ isSystem, folder }: Layout) => ({
  * Returns the path of the configuration file that `lockholm init` wrote. Returns undefined if this user
  * cannot read it, or if ./data belongs to another server.
  *
- * The file is found only by the installation of Lockholm that the service runs. A Git clone, or a copy in a
- * project, must not reach production data by accident.
+ * The file is returned only if this program is the same installation of Lockholm that the systemd service
+ * runs. A Git clone, or a copy in a project, must not reach production data by accident.
  */
 export function findInstalledFile(): string | undefined {
   if (existsSync(join('data', 'VERSION'))) return undefined;
@@ -80,6 +85,7 @@ export function findInstalledFile(): string | undefined {
   return undefined;
 }
 
+/** Returns the real path of the program that a systemd unit runs. */
 function programOf(unit: string): string {
   const [, quoted, plain = ''] = /^ExecStart=(?:(".*?") |(\S+))/m.exec(readFileSync(unit, 'utf8')) ?? [];
   return realpathSync(quoted === undefined ? plain : JSON.parse(quoted.replaceAll('%%', '%')));

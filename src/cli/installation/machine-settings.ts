@@ -1,4 +1,7 @@
-/** Reads and changes the setting `machines` in a configuration file. */
+/**
+ * Reads and changes the setting `machines` in a configuration file. On a server, that setting lists its key,
+ * HSM and volume hosts. On such a host, it describes the servers.
+ */
 
 import { dirname, resolve } from 'node:path';
 import { type MachineEntry, machinesIn } from '../../server/settings/machine-entries.ts';
@@ -16,7 +19,10 @@ export function loadSettingsFile(file: string, machines?: readonly MachineEntry[
   return asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(flags.config) }));
 }
 
-/** Puts the machines of `settings` into the file as `as` and `machines`, and removes the former settings. */
+/**
+ * Writes the machines of `settings` to the file, as the settings `as` (this machine's role) and `machines`.
+ * Removes the older settings that those two have replaced.
+ */
 export function setMachines(file: DeclarationsFile, settings: Settings): void {
   for (const { key, isFormer } of settingRows) if (isFormer) file.delete(key);
   if (settings.as !== 'server') file.set('as', settings.as);

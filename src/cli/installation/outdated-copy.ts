@@ -8,6 +8,7 @@ import type { Consequence } from '../../server/settings/outdated.ts';
 import { loadSettings, type Settings, SettingsError } from '../../server/settings/settings.ts';
 import { settingRows } from '../../server/settings/table.ts';
 
+/** How a restore would suffer from an outdated setting. */
 export interface Harm {
   readonly consequence: Exclude<Consequence, 'harmless'>;
   /** A clause such as `a restore would fail without the present backup`. */

@@ -55,8 +55,9 @@ export function findSettingsFile(flag: string | undefined, env = process.env): s
 
 /**
  * Whether the current folder is inside a server's `data`, `backup` or `on-demand-backups` folder, which the
- * API process can write. That process could remove a marker file, so the folders are taken from sources that
- * it cannot write: the environment, the files of `lockholm init`, and configuration files in parent folders.
+ * API process can write. A marker file in those folders would not help, because that process could remove it.
+ * So the folders are taken from sources that it cannot write: the environment, the files of `lockholm init`,
+ * and configuration files in parent folders.
  */
 function isInFolderOfApiProcess(env: NodeJS.ProcessEnv): boolean {
   const here = process.cwd();
@@ -100,7 +101,7 @@ function apiProcessFoldersOfFile(file: string): readonly string[] {
     return apiProcessFolders(dirname(file), parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) ?? {});
   } catch (error) {
     // The API process can change the mode of its user's files, and may have hidden this one. Assume the
-    // worst.
+    // worst: that it can write everywhere.
     const isDenied = (error as NodeJS.ErrnoException).code === 'EACCES';
     return isDenied && statSync(file).uid === process.getuid?.() ? ['/'] : [];
   }
@@ -116,7 +117,8 @@ export function realPathOf(path: string): string {
 }
 
 /**
- * Whether `ours` is the configuration file that a server has reported. `servers` is empty if it reads none.
+ * Whether the path `ours` names the same file as `servers`, the path of the configuration file that a server
+ * has reported. `servers` is empty if the server has no configuration file.
  */
 export const isSameFile = async (ours: string, servers: string): Promise<boolean> =>
   servers !== '' && (await realpath(ours)) === (await realpath(servers).catch(() => servers));

@@ -1,6 +1,6 @@
 /**
- * Helpers that determine whether this machine is a server or one of its hosts. Both keep their configuration
- * file in the same place.
+ * Helpers that determine whether this machine is a server or one of its key, HSM or volume hosts. Servers and
+ * hosts keep their configuration file in the same place.
  */
 import { lookup } from 'node:dns/promises';
 import { existsSync, readFileSync } from 'node:fs';

@@ -1,7 +1,9 @@
 /**
- * `lockholm machine add off-site-backup`, the second of the three commands in
- * docs/operations/off-site-backups.md. It runs on the server. The custody declaration is in force before the
- * backup machine gets access, so an interruption can only make the report overstate access.
+ * `lockholm machine add off-site-backup`, which runs on the server and lets another machine pull the backup
+ * over SSH. It is the second of the three commands in docs/operations/off-site-backups.md.
+ *
+ * The people who can read the backup machine are declared for the custody report before that machine gets
+ * access. An interruption can therefore only make the report overstate access.
  */
 import { userInfo } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
@@ -75,8 +77,9 @@ const withParents = (path: string): readonly string[] =>
 
 /**
  * Returns the user to which root switches before it reads the repository, or undefined if no switch is
- * needed. The service's user can move its own folders away, so a folder without an owner does not show that
- * the server runs as root. Throws Failure if root would read through a path that another user can replace.
+ * needed. Finding no folder of another user does not prove that the server runs as root, because the
+ * service's user can move its own folders away. Throws Failure if root would read through a path that another
+ * user can replace.
  */
 function findReader(data: string, repository: string): string | undefined {
   const owner = findOtherOwner(data) ?? findOtherOwner(repository);

@@ -1,6 +1,7 @@
 /**
- * `lockholm machine add server`, the last of the three commands in docs/operations/off-site-backups.md. It
- * pins the server's SSH host key on the backup machine, starts the timer, and runs the first pull.
+ * `lockholm machine add server`, which completes the setup of a machine that pulls off-site backups. It is
+ * the last of the three commands in docs/operations/off-site-backups.md. It pins the server's SSH host key on
+ * the backup machine, starts the timer, and runs the first pull.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -37,12 +38,13 @@ export async function addServer(): Promise<void> {
   if (!existsSync(FOLDER)) throw refusal(`${FOLDER} does not exist. Mount its disk.`);
   const HOST_KEY = await askForKey('server');
   const isSameServer = active?.FOLDER === FOLDER && active.HOST_KEY === HOST_KEY;
-  // Pulls from another server would make the runs of the earlier one expire.
+  // Each pull creates a folder, called a *run*, and removes expired runs. Refuse a folder with the runs of
+  // another server, because they would expire.
   if (!isSameServer && listRuns(FOLDER).length > 0)
     throw refusal(`${FOLDER} has backups from an earlier setup. To get a new folder, first run ${INIT}.`);
 
   runTool('systemctl', 'daemon-reload');
-  // Otherwise the start below would only wait for a pull with the earlier settings.
+  // Stop a running pull. Otherwise the start below would only wait for a pull with the earlier settings.
   runTool('systemctl', 'stop', `${PULL}.service`);
   const before = (await readFileIfExists(PULL_CONFIG)) ?? '';
   await replaceFileDurably(
@@ -62,8 +64,9 @@ export async function addServer(): Promise<void> {
 }
 
 /**
- * Runs the service, and returns the path of the new run. Throws Failure unless the pull was good. The log has
- * text from the server, which could pose as this command's advice, so it is not printed.
+ * Runs the service, and returns the path of the new run. Throws Failure unless the pull was good. The
+ * service's log is not printed, because it has text from the server, which could pose as this command's
+ * advice.
  */
 function pullNow(folder: string, earlierRuns: readonly string[]): string {
   const { status } = spawnSync('systemctl', ['start', `${PULL}.service`], { stdio: 'ignore' });

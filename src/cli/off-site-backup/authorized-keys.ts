@@ -1,4 +1,7 @@
-/** Lets the SSH key of a backup machine read the repository, and do nothing else: sshd(8) and rrsync(1). */
+/**
+ * Lets the SSH key of an off-site backup machine read the server's backup repository, and do nothing else.
+ * See sshd(8) and rrsync(1).
+ */
 import { mkdir, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { readFileIfExists, syncFolder } from '../../base/files/durable-file.ts';

@@ -1,9 +1,11 @@
 /**
- * The two codes that enroll an off-site backup machine: docs/internals/decisions/off-site-backup.md.
+ * The two codes with which a server and an off-site backup machine exchange their public SSH keys. The
+ * operator pastes each machine's code at the other machine (docs/internals/decisions/off-site-backup.md).
  *
  * Neither machine trusts the other. A code is therefore only a label and the 32 bytes of an Ed25519 public
  * key. It has no address, path or option, and none of its text is copied to a file: the receiver encodes the
- * key again. The label selects nothing. The command that the operator types decides which label is accepted.
+ * key again. The label only guards against mix-ups: the command that the operator types decides which label
+ * is accepted.
  */
 import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
 import { Failure } from '../terminal/failure.ts';

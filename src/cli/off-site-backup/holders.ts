@@ -67,7 +67,10 @@ export const holderQuestions: readonly Question[] = [
   jurisdictionQuestion('provider'),
 ];
 
-/** Throws Failure for a jurisdiction that belongs to no company, because it would not be declared. */
+/**
+ * Returns the declarations of the holder's or the provider's jurisdictions. Throws Failure if a jurisdiction
+ * was given without a company, because it would not be declared.
+ */
 function legalFacts(answers: Answers, key: 'holder' | 'provider'): Replacement['facts'] {
   const [companies, laws] = [companiesIn(answers[key]), jurisdictionsIn(answers[`${key}-law`])];
   if (companies.length === 0 && laws.length > 0)
@@ -78,9 +81,10 @@ function legalFacts(answers: Answers, key: 'holder' | 'provider'): Replacement['
 }
 
 /**
- * Adds the holder and the hosting provider to the configuration file `config`, and to its copy in the
- * recovery folder if that is connected. Resolves once the running server has loaded them, and otherwise
- * rejects with Failure. Earlier holders and jurisdictions stay, because an earlier machine keeps its runs.
+ * Adds the holder (the backup machine's administrator) and the hosting provider to the configuration file
+ * `config`, and to its copy in the recovery folder if that is connected. Resolves once the running server has
+ * loaded them, and otherwise rejects with Failure. Earlier holders and jurisdictions stay, because an earlier
+ * backup machine keeps the backups that it has pulled.
  */
 export async function declareHolders(config: string, settings: Settings, answers: Answers): Promise<void> {
   const file = await DeclarationsFile.open(config);
@@ -103,6 +107,7 @@ export async function declareHolders(config: string, settings: Settings, answers
     for (const change of changes) target.replace(change, about);
     return target.write();
   };
+  // Whether `--pulled-since` was declared, which stated the age of the oldest pulled data.
   const hadStart = file.facts.some(
     ({ fact, place }) => fact === 'pruned' && place === backupName(OFF_SITE_BACKUP),
   );
@@ -129,8 +134,8 @@ export async function declareHolders(config: string, settings: Settings, answers
 
 /**
  * Reloads the server's settings, and rejects with Failure unless the whole change is then in effect. The
- * result of the reload does not show that: a reload can fail for other settings and still apply the facts, or
- * succeed with another file.
+ * result of the reload alone does not prove that: a reload can fail for other settings and still apply the
+ * facts, or succeed with another file.
  */
 async function requireInForce(data: string, { instead, facts }: Replacement): Promise<void> {
   const problem = await callOperator(data, 'ReloadSettings', {}).then(
@@ -140,7 +145,7 @@ async function requireInForce(data: string, { instead, facts }: Replacement): Pr
   const { Facts } = await callOperator(data, 'GetStatus', {});
   const isLoaded = (wanted: DeclaredItem) =>
     Facts.some(({ Fact, About }) => hasAll({ ...About, fact: Fact }, wanted));
-  // A party that was already declared keeps its earlier description.
+  // Skip `party` facts, because a person or company that was already declared keeps its earlier description.
   if (instead.some(isLoaded) || !facts.every((each) => each.fact === 'party' || isLoaded(each)))
     throw new Failure(`The server has not loaded the declaration, so no access was granted. ${problem}`);
 }

@@ -1,7 +1,8 @@
 /**
  * `lockholm init --as off-site-backup`, the first of the three commands in
- * docs/operations/off-site-backups.md. It prepares the backup machine and prints its code. It starts nothing,
- * and does not change where an earlier setup pulls from or to.
+ * docs/operations/off-site-backups.md. It prepares a machine that will pull the server's backup, and prints
+ * the code (a public SSH key) with which the server enrolls that machine. It starts nothing, and does not
+ * change where an earlier setup pulls from or to.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
@@ -113,9 +114,9 @@ function checkMachine(): void {
 }
 
 /**
- * Returns the first of `lockholm`, `lockholm-2` and so on that has no files. A pull removes expired runs from
- * its folder, so a new server must never get the folder of an earlier one. If the folder `inUse` is missing,
- * its disk may only be unmounted.
+ * Returns the first of `lockholm`, `lockholm-2` and so on that has no files. A pull removes expired backups
+ * from its folder, so a new server must never get the folder of an earlier server. The folder `inUse` is
+ * skipped even if it is missing, because its disk may only be unmounted.
  */
 function chooseFolder(disk: string, inUse: string | undefined): string {
   for (let number = 1; ; number++) {

@@ -8,8 +8,9 @@ import { askHidden, askOnControllingTerminal, terminal } from '../terminal/promp
 import { type CodeIssuer, parseEnrollmentCode } from './code.ts';
 
 /**
- * Reads the other machine's code from the terminal or from standard input, and returns its public key in
- * Base64. The code is hostile input, so it is neither echoed nor repeated in an error. Rejects with Failure.
+ * Reads the other machine's enrollment code from the terminal or from standard input, and returns its public
+ * key in Base64. The code is hostile input, so it is neither echoed nor repeated in an error. Rejects with
+ * Failure.
  */
 export async function askForKey(issuer: CodeIssuer): Promise<string> {
   const machine = issuer === 'server' ? 'server' : 'backup machine';

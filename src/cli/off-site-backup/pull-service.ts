@@ -7,12 +7,12 @@ import { Failure } from '../terminal/failure.ts';
 /** The name of the user, of the service and of its timer. */
 export const PULL = 'lockholm-pull';
 
-/** The environment file of the service. Version 0.5.0 had the operator write it. */
+/** The environment file of the service. In version 0.5.0, the operator wrote it by hand. */
 export const PULL_CONFIG = '/etc/lockholm-pull.conf';
 
 /**
- * The variables that `init` has chosen. An earlier setup keeps pulling until `machine add server` applies
- * them.
+ * The file with the variables that `init` has chosen. An earlier setup keeps pulling until `machine add
+ * server` moves them to PULL_CONFIG.
  */
 export const PENDING_CONFIG = `${PULL_CONFIG}.pending`;
 
@@ -38,7 +38,7 @@ export function withVariables(text: string, variables: Variables): string {
   return `${[...kept, ...lines].join('\n')}\n`;
 }
 
-/** A directory that one pull has created. */
+/** A *run*: the directory with the copy of the backup that one pull has created. */
 export interface PullRun {
   readonly name: string;
   /** The end of the pull by this machine's clock, in milliseconds since the epoch. */

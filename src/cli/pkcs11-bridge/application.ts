@@ -1,6 +1,6 @@
 /**
- * The PKCS #11 bridge's state for one connected application: its login and its sessions. See the PKCS #11
- * usage guide v2.40, section 2.6.
+ * The state of one application that is connected to the PKCS #11 bridge, which forwards its calls to an HSM
+ * cluster: its login and its sessions. See the PKCS #11 usage guide v2.40, section 2.6.
  */
 import type { BridgedCluster, Credentials } from './cluster.ts';
 import { CallError } from './errors.ts';
@@ -8,9 +8,9 @@ import { Login } from './login.ts';
 import type { Operation } from './operations/operation.ts';
 
 export const MAX_SESSIONS = 1024;
-/** The maximum that the unfinished operations of an application may hold, in bytes. */
+/** The maximum memory that the unfinished operations of an application may hold, in bytes. */
 const MAX_HELD = 16 * 1024 * 1024;
-/** The most items that an HSM accepts in a list. */
+/** The most handles that an HSM accepts in one `dropObjects` call. */
 const MAX_DROPPED = 1024;
 
 export type OperationKind = 'encrypt' | 'decrypt' | 'digest' | 'sign' | 'verify';
@@ -60,6 +60,7 @@ export class Application {
     this.#login = undefined;
     this.sessionObjects.clear();
     for (const session of this.sessions.values()) {
+      // Operations with a key end at logout. A digest has no key, and continues.
       for (const kind of session.operations.keys()) if (kind !== 'digest') session.operations.delete(kind);
       session.search &&= [];
     }

@@ -29,6 +29,7 @@ export const functions = {
 };
 
 const byId = new Map(Object.entries(functions).map(([name, each]) => [each.id, { name, ...each }]));
+/** The function number of an error reply in p11-kit's protocol. */
 const ERROR_ID = 0;
 const LOGIN_QUEUE = 'login';
 /** One buffer for all replies, which is safe because they are encoded synchronously. */
@@ -92,6 +93,7 @@ async function refuseTooLarge(
   );
 }
 
+/** Returns the type signature with which p11-kit's protocol prefixes these values. */
 export const signatureOf = (values: readonly { readonly signature: string }[]): string =>
   values.map(({ signature }) => signature).join('');
 

@@ -5,6 +5,7 @@ import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { userRoles } from '../../keys/hsm/protocol/values.ts';
 import { CallError } from './errors.ts';
 
+/** An HSM of the cluster. */
 export interface Member {
   readonly address: string;
   /**
@@ -59,7 +60,8 @@ export class BridgedCluster {
       try {
         return { address: member.address, connection: await loginTo(member, credentials) };
       } catch (error) {
-        // Trying a password on every member would multiply the guesses that the limit of an HSM allows.
+        // Stop after a wrong password. Trying it on every member would multiply the number of guesses that an
+        // HSM's rate limit allows.
         const isFinal =
           error instanceof HsmError && ['wrong-credential', 'too-many-tries'].includes(error.code);
         if (isFinal || error instanceof CallError) throw error;

@@ -18,10 +18,11 @@ const repeatable: ReadonlySet<MessageName> = new Set([
   'random',
 ]);
 const MAX_ATTEMPTS = 3;
-/** How long the result of a check is reused. */
+/** How long the result of `Login.check` is reused. */
 const CHECK_MS = 1000;
 /** How long a key's value is kept for the call that follows a query of its size. */
 const UNDELIVERED_MS = 10_000;
+/** The attributes that contain secret key material. */
 const secretTypes: readonly number[] = [
   CKA.VALUE,
   CKA.PRIVATE_EXPONENT,
@@ -32,6 +33,7 @@ const secretTypes: readonly number[] = [
   CKA.COEFFICIENT,
 ];
 
+/** The result of a `getAttributes` call, kept for the application's second call. */
 interface Reading {
   readonly handle: string;
   readonly types: readonly number[];
@@ -47,6 +49,7 @@ export class Login {
   #credentials: Credentials | undefined;
   #route: Route;
   #reconnecting: Promise<Route> | undefined;
+  /** The cached result of `check`. `of` identifies the key and the mechanism. */
   #lastCheck: { readonly of: string; readonly size: number; readonly until: number } | undefined;
   #undelivered: Reading | undefined;
 
@@ -104,8 +107,8 @@ export class Login {
 
   /**
    * Reads attributes of an object. Applications first ask for a value's size, and then for the value. For a
-   * key, each call to the HSM is an export, which spends an approval of the quorum. So a value that did not
-   * fit into the application's buffer is kept for the second call.
+   * key, each call to the HSM is an export, which uses up an approval if the cluster requires a quorum for
+   * exports. So a value that did not fit into the application's buffer is kept for the second call.
    */
   async attributes(handle: string, wanted: readonly RequestedAttribute[]): Promise<ReplyOf<'getAttributes'>> {
     const types = [...new Set(wanted.map(({ type }) => type))];

@@ -5,7 +5,7 @@ import { EXAMPLES } from './examples.ts';
 export interface Example {
   /** The words after `lockholm`. */
   readonly line: string;
-  /** The lines of the shell's comment before it, each with its `#`. */
+  /** The comment lines that precede the example, each with its `#`. */
   readonly comment: readonly string[];
 }
 

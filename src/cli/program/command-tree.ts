@@ -1,6 +1,6 @@
 /**
- * Registers only the commands that a command line needs. Loading all commands takes longer than most take to
- * run.
+ * Registers only the commands that a command line needs. Loading all commands takes longer than running a
+ * typical command.
  */
 import type { Command } from 'commander';
 

@@ -1,7 +1,7 @@
 /**
  * The examples that `--help` shows, as they are typed after `lockholm`. A line that begins with `#` explains
- * the next one. A command shows all of its examples, and a group the first of its commands.
- * test/architecture/help.test.ts fails if a command has none, or if one does not parse.
+ * the next one. A command shows all of its examples, and a group of commands shows only its first example.
+ * test/architecture/help.test.ts fails if a command has no example, or if an example does not parse.
  */
 export const EXAMPLES = `
 # Set up a server, and answer its questions.

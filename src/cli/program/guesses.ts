@@ -5,8 +5,9 @@
 import type { CommandUnknownOpts as Command } from 'commander';
 
 /**
- * Each row has the guessed commands, and the hint for them. A guess ends at its first unknown word, and
- * `a|b` stands for either word. The names of AWS operations need no row: see `findOperation`.
+ * Each entry has the guessed commands, and the hint for them. A guess ends at its first unknown word, and
+ * `a|b` stands for either word. The names of AWS operations need no entry, because `findOperation` recognizes
+ * them.
  */
 export const GUESSES: readonly (readonly [guesses: readonly string[], hint: string])[] = [
   [['key describe|show|get|info|status'], 'To describe a key: aws kms describe-key --key-id alias/NAME'],

@@ -40,7 +40,7 @@ export type FindData = (flags: Flags) => string;
  */
 export function resolveDataFolders(program: Command, find: FindData): void {
   program.hook('preAction', (_, command) => {
-    // `init` creates a new server, whose folder must not come from another server's configuration.
+    // Skip `init`. It creates a new server, whose folder must not come from another server's configuration.
     if (command.name() === 'init' && command.parent === program) return;
     useInstalledSettings(command, find);
     if (!hasOption(command, 'data')) return;
@@ -63,8 +63,8 @@ const hasOption = (command: CommandUnknownOpts, name: string): boolean =>
 
 /**
  * Defaults `--config` to the file that `lockholm init` installed, unless the command names another data
- * folder. Commands that start a server are exempt, because a trial server would otherwise use the real seal
- * and backup.
+ * folder. Commands that start a server are exempt, because a server that is started for a test would
+ * otherwise use the production server's seal and backup.
  */
 function useInstalledSettings(command: CommandUnknownOpts, find: FindData): void {
   const flags = givenFlags(command);
@@ -143,6 +143,7 @@ function exitOnBrokenPipe(): void {
   });
 }
 
+/** The oldest supported major version of Node. */
 const NODE = 26;
 
 /**

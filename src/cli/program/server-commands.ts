@@ -6,7 +6,7 @@ import { Failure } from '../terminal/failure.ts';
 
 /**
  * The commands that run a server, open its files, or create Unix sockets. Each name includes its subcommands.
- * Other operator commands stop when they try to open the operator's socket.
+ * Other operator commands fail later, when they try to open the operator's socket.
  */
 const SERVER_COMMANDS = [
   'serve',

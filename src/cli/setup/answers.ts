@@ -33,7 +33,8 @@ export function readAnswers(flags: Answers): Answers {
   const cwd = process.cwd();
   const { answers: file } = flags;
   const formerKeys = renamings.map(({ former }) => former.key);
-  // A host's configuration file is also read as an answers file, so `as` is accepted.
+  // Accept the key `as`, because the configuration file of a key, HSM or volume host is also read as an
+  // answers file.
   const names = { env: [], keys: [...all.map(({ key }) => key), ...formerKeys, 'as'] };
   const inFile = file === undefined ? undefined : asUsageError(() => readYaml(file, cwd, names));
   const answers: Record<string, string> = {};

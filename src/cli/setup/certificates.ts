@@ -55,8 +55,8 @@ function namesOf(pem: string): string | undefined {
 
 /**
  * Returns one line for each certificate file that a restored server cannot use, with the reason and the
- * remediation. The files are read at the paths in `readable`, which may be those of their copies, and are
- * named by their paths in `settings`.
+ * remediation. The files are read from the paths in `readable`, which may point to the copies in the recovery
+ * folder. Messages use the paths in `settings`.
  */
 export function describeUnusableCertificates(settings: Settings, readable: Settings): readonly string[] {
   const ofServers = SERVER_CERTIFICATES.flatMap(({ flag, cert, key }) => {

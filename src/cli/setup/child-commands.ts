@@ -11,6 +11,7 @@ import type { Site } from './plan.ts';
 import { findServiceUser } from './service.ts';
 
 const MAIN = programFile('main');
+/** How long a temporary server may take to become ready. */
 const START_MS = 120_000;
 const LOOPBACK = '--listen=127.0.0.1:0';
 /** The flags of a temporary server. Clients must not reach it yet, and the real ports may be in use. */
@@ -38,7 +39,10 @@ function launch(words: readonly string[], user: ReturnType<typeof findServiceUse
 export const runAsService = (site: Site, ...words: readonly string[]): Promise<void> =>
   runCommand(site, words, findServiceUser(site));
 
-/** Like `runAsService`, but runs as the current user, who can read the recovery folder. */
+/**
+ * Like `runAsService`, but runs as the current user, who can read the recovery folder with the copy of the
+ * seal.
+ */
 export const runAsOperator = (site: Site, ...words: readonly string[]): Promise<void> =>
   runCommand(site, words, undefined);
 
@@ -52,8 +56,8 @@ async function runCommand(
 }
 
 /**
- * Starts a server or host on loopback ports, runs `work`, and stops it. A server completes its backup before
- * it exits.
+ * Starts a server, or a key, HSM or volume host, on loopback ports, runs `work`, and stops it. A server
+ * completes its backup before it exits.
  */
 export function whileServing<T>(site: Site, work: () => Promise<T>): Promise<T> {
   const { as, xksListen } = site.settings;

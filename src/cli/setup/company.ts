@@ -48,8 +48,8 @@ export async function createCompany(
 }
 
 /**
- * Returns a client with the root access key of the SSO account, or undefined if the recovery folder lacks
- * that key. The server must be running.
+ * Returns a client with the root access key of the SSO account, or undefined if the recovery folder, where
+ * `init` saves that key, lacks it. The server must be running.
  *
  * The public name may not resolve to this machine yet, and the first start listens on another port. The
  * client therefore connects to the local address, and accepts the server's own certificate under any name.

@@ -3,8 +3,12 @@
  * See docs/audit/custody-report.md, "Declare your deployment".
  *
  * The server cannot detect who administers its machine, or in which jurisdictions, so the operator declares
- * that. If answers were only added, a correction would leave the wrong facts in the report. So each topic is
- * a function that returns both the new facts and patterns for the old facts that they replace.
+ * that. If answers were only added, a correction would leave the wrong facts in the report. So each option
+ * has a function, a `Topic`, that returns both the new facts and patterns for the old facts that they
+ * replace.
+ *
+ * A *fact* is one declared statement, and a *party* is a person or company that facts refer to. In facts and
+ * options, `law` means a jurisdiction.
  */
 import { hostname } from 'node:os';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
@@ -38,14 +42,16 @@ import { type DeclaredNames, issuerNamed, OURSELVES } from './declared-names.ts'
 import { pulledCopy, pulledSince } from './declared-off-site-backup.ts';
 import { companyBehind } from './hosted-identity-providers.ts';
 
+/** The answer to `--seal` which means that the seal file stays in the server's machine. */
 export const IN_MACHINE = 'here';
 
-/** The answers as they were typed. One that is absent or empty keeps what is declared. */
+/** The answers as they were typed. An absent or empty answer leaves the declared facts unchanged. */
 export type Answers = { readonly [Name in keyof typeof topics]?: string | readonly string[] | undefined };
 
 interface Context extends DeclaredBy {
   /** The machine that the answers are about. */
   readonly host: string;
+  /** The names of the accounts and parties that exist. */
   readonly known: DeclaredNames;
   /** What is declared so far, including the earlier answers of this call. */
   readonly facts: readonly DeclaredItem[];
@@ -66,6 +72,7 @@ export function declareAnswers(
 }
 
 const usage = (text: string): Failure => new Failure(text, EXIT_USAGE);
+/** Returns the fact that declares a party, its role (`kind`), and the organization that it belongs to. */
 const party = (name: string, kind: string, owner: string) => ({ fact: 'party', party: name, kind, owner });
 
 /** Splits a list that is separated by commas. */
@@ -82,6 +89,7 @@ export const jurisdictionsIn = (text: string | undefined): readonly Law[] => [
   ),
 ];
 
+/** Splits `LEFT=RIGHT`. `form` is the expected form, for the error message. */
 function pairOf(text: string, form: string): readonly [string, string] {
   const at = text.lastIndexOf('=');
   const left = text.slice(0, Math.max(at, 0)).trim();
@@ -116,8 +124,8 @@ function administrators(context: Pick<Context, 'facts' | 'host'>): readonly stri
 }
 
 /**
- * Returns the machine's hosting providers. Its administrators, who are recorded as providers of owned
- * hardware, are omitted.
+ * Returns the machine's hosting providers. For hardware that the operator owns, the administrators are
+ * recorded as the providers, and are omitted here.
  */
 export const companiesOn = (context: Pick<Context, 'facts' | 'host'>): readonly string[] =>
   partiesOn('provider', context).filter((name) => !['root', ...administrators(context)].includes(name));
@@ -126,6 +134,7 @@ export const companiesOn = (context: Pick<Context, 'facts' | 'host'>): readonly 
 export const jurisdictionsOf = (name: string, facts: readonly DeclaredItem[]): readonly string[] =>
   facts.flatMap((fact) => (fact.fact === 'law' && fact.party === name ? (fact.law ?? []) : []));
 
+/** Declares which accounts belong to the operator itself. */
 const selfHosted: Topic = (answer, { known }) => {
   const isNobodys = answer === 'no' || answer === OWN_HARDWARE;
   const accounts = answer === 'yes' ? [FIRST_ACCOUNT] : listOf(answer);
@@ -162,9 +171,11 @@ const root: Topic = (answer, context) => {
   };
 };
 
+/** Declares the machine's hosting provider. */
 const provider: Topic = (name, context) => {
   const { host, facts } = context;
-  // Remove a former provider that has no other role. It would make every government's answer "Not known".
+  // Remove a former provider that has no other role. If it stayed, it would make every government's answer
+  // "Not known".
   const isLeftOver = (company: string) =>
     company !== name &&
     facts.every(
@@ -183,6 +194,7 @@ const provider: Topic = (name, context) => {
   };
 };
 
+/** Declares the hosting provider's jurisdictions. */
 const providerLaw: Topic = (answer, context) => {
   const companies = companiesOn(context);
   if (companies.length === 0) throw usage('--provider-law needs --provider with a name.');
@@ -190,8 +202,8 @@ const providerLaw: Topic = (answer, context) => {
 };
 
 /**
- * Declares who runs an identity provider. If the operator runs it, it becomes a party that is named after the
- * issuer and belongs to the operator.
+ * Declares who runs an identity provider. If the operator runs it, the identity provider is declared as a
+ * party of the operator, named after the issuer.
  */
 const issuer: Topic = (answer, { known, facts }) => {
   const [url, given] = pairOf(answer, 'URL=NAME');
@@ -225,9 +237,9 @@ const underJurisdictions = (names: readonly string[], laws: readonly Law[]): Rep
 });
 
 /**
- * Declares a party's jurisdictions, or the operator's if no name is given. A member's own jurisdiction
- * overrides its group's. Earlier versions wrote a group's jurisdiction for each member, so if all members
- * agree, their facts are replaced too.
+ * Declares a party's jurisdictions, or the operator's if no name is given. A name can also mean a group of
+ * parties (see `groups`), and a member's own jurisdiction overrides that of its group. Earlier versions wrote
+ * a group's jurisdiction for each member, so if all members agree, their facts are replaced too.
  */
 const law: Topic = (answer, { known, facts }) => {
   const [given, laws] = answer.includes('=') ? pairOf(answer, 'NAME=LAW') : [OPERATOR, answer];
@@ -240,7 +252,10 @@ const law: Topic = (answer, { known, facts }) => {
   };
 };
 
-/** The roles in each group, for which earlier versions wrote the group's jurisdiction separately. */
+/**
+ * The two groups of parties, the operator's side and the data owner's side, with the roles in each. Earlier
+ * versions wrote a group's jurisdiction separately for each role.
+ */
 const groups: ReadonlyMap<string, { readonly owner: string; readonly kinds: readonly string[] }> = new Map([
   [OPERATOR, { owner: OPERATOR, kinds: ['staff', 'service-account', 'keeper', 'root'] }],
   [OWNER, { owner: TENANT, kinds: ['tenant', 'root-credential', 'hsm-administrator', 'crypto-user'] }],
@@ -260,8 +275,10 @@ function membersOf(name: string, facts: readonly DeclaredItem[]): readonly strin
   ];
 }
 
+/** The roles that `--role` accepts. */
 const roles = partyKinds.filter((kind) => !kind.startsWith('thief') && kind !== 'former-administrator');
 
+/** Declares the role of a person or company. */
 const role: Topic = (answer) => {
   const [name, kind] = pairOf(answer, 'NAME=ROLE');
   if (!roles.some((each) => each === kind)) throw usage(`A role is one of ${roles.join(', ')}.`);
@@ -270,6 +287,7 @@ const role: Topic = (answer) => {
   return { instead: [{ fact: 'party', party: name }], facts: [party(name, kind, owner)] };
 };
 
+/** Declares who has removed the seal file from the machine and keeps it. */
 const seal: Topic = (keeper, { at }) => ({
   instead: [
     { fact: 'keeper', secret: SEAL },
@@ -285,11 +303,13 @@ const seal: Topic = (keeper, { at }) => ({
         ],
 });
 
+/** Declares that unsealing depends on another machine, which would refuse a stolen server. */
 const sealService: Topic = (answer) => {
   const fact = { fact: 'remote', secret: SEAL };
   return { instead: [fact], facts: isYes(answer, '--seal-service') ? [fact] : [] };
 };
 
+/** Declares who holds a secret. */
 const keeper: Topic = (answer) => {
   const [secret, names] = pairOf(answer, 'SECRET=NAMES');
   return {
@@ -298,6 +318,7 @@ const keeper: Topic = (answer) => {
   };
 };
 
+/** Declares the staff who can run only the `lockholm` command. */
 const confined: Topic = (answer, { known, facts }) => ({
   instead: [{ fact: 'confined' }],
   facts: listOf(answer === OWN_HARDWARE ? '' : answer).map((name) => ({
@@ -306,6 +327,7 @@ const confined: Topic = (answer, { known, facts }) => ({
   })),
 });
 
+/** Declares who chooses the releases that are installed. */
 const releases: Topic = (answer) => ({
   instead: [API_PROCESS, ENGINE].map((process) => ({ fact: 'chooses', process })),
   facts: listOf(answer).flatMap((name) => [
@@ -314,18 +336,22 @@ const releases: Topic = (answer) => ({
   ]),
 });
 
+/** Declares that a proxy on the machine terminates TLS for all external requests. */
 const tlsProxy: Topic = (answer) => {
   const fact = { fact: 'tls', process: API_PROCESS };
   return { instead: [fact], facts: isYes(answer, '--tls-proxy') ? [fact] : [] };
 };
 
+/** Declares who has the only copy of some key material outside the server. */
 const onlyCopy: Topic = (answer) => {
   const [material, name] = pairOf(answer, 'KEY=NAME');
   return { instead: [{ fact: 'sole', material }], facts: [{ fact: 'sole', party: name, material }] };
 };
 
+/** Declares that a PIN or passphrase cannot be guessed. */
 const strong: Topic = (secret) => ({ instead: [], facts: [{ fact: 'strong', secret }] });
 
+/** Declares that a PKCS#11 token is a hardware HSM, and who holds or can create its backups. */
 const hardware: Topic = (answer, { host, known, facts }) => {
   const [device, names] = pairOf(answer, 'DEVICE=NAMES');
   if (names === OWN_HARDWARE)
@@ -340,6 +366,7 @@ const hardware: Topic = (answer, { host, known, facts }) => {
   };
 };
 
+/** Declares for how many days PostgreSQL and its backups keep a deleted row. */
 const databaseDays: Topic = (days) => {
   if (!/^[1-9][0-9]{0,3}$/.test(days)) throw usage('--database-days takes a number from 1 to 9999.');
   const fact = { fact: 'retention', place: DATABASE };
@@ -347,7 +374,8 @@ const databaseDays: Topic = (days) => {
 };
 
 /**
- * The topics in the order in which they are applied, so that an answer can name a party from an earlier one.
+ * The topics in the order in which they are applied, so that an answer can name a party from an earlier
+ * answer.
  */
 const topics = {
   selfHosted,

@@ -1,6 +1,6 @@
 /**
- * Resolves the names of accounts and parties in `lockholm custody declare`, using the configuration file and,
- * if it is running, the server.
+ * Resolves the names of accounts and parties (the people and companies in the custody report) in `lockholm
+ * custody declare`, using the configuration file and, if it is running, the server.
  */
 
 import { providerName } from '../../base/aws/issuers.ts';
@@ -21,19 +21,25 @@ export const OURSELVES = 'us';
 
 interface ServerNames {
   readonly accounts: readonly { readonly AccountId: string; readonly Name: string }[];
+  /** The names of the approvers in multi-party approval. */
   readonly custodians: readonly string[];
   /** The parties that the report names, if it has been fetched. */
   readonly reported?: readonly string[];
 }
 
-/** Returns the issuer that a URL or a report's `issuer NAME` means, or undefined for any other text. */
+/**
+ * Returns the name of the OpenID Connect issuer that the text refers to, either as a URL or as `issuer NAME`,
+ * the form in the custody report. Returns undefined for any other text.
+ */
 export const issuerNamed = (text: string): string | undefined =>
   text.startsWith('https://') || text.startsWith('http://') ? providerName(text) : issuerOfParty(text);
 
 /** A declaration names a party that is not known. */
 export class UnknownParty extends Failure {}
 
-/** Returns the built-in party for which answers use these words, such as `the hosting provider`. */
+/**
+ * Returns the built-in party that the custody report calls by these words, such as `the hosting provider`.
+ */
 function builtInCalled(words: string): string | undefined {
   const plain = (text: string) => text.toLowerCase().replaceAll('’', "'").replace('the ', '');
   if (plain(words) === plain(partyText('provider'))) return OPERATOR;
@@ -92,8 +98,8 @@ export class DeclaredNames {
    * tenant.
    */
   isTenant(name: string, facts: readonly DeclaredItem[]): boolean {
-    // An account may share its name with a declared person. Earlier versions declared an account with the
-    // kind `root`.
+    // A declared kind takes precedence, because an account may share its name with a declared person. The
+    // kind `root` does not, because earlier versions declared accounts with that kind.
     const kind = facts.find(({ fact, party }) => fact === 'party' && party === name)?.kind;
     if (kind !== undefined && kind !== 'root') return kind === TENANT;
     if (parseAccountId(name) || this.#accountNames.includes(name)) return Boolean(this.accountId(name));
@@ -105,8 +111,8 @@ export class DeclaredNames {
   }
 
   /**
-   * Resolves a name to a party or group. An issuer resolves to its operator. Throws UnknownParty for an
-   * unknown name.
+   * Resolves a name to a party or group. An issuer resolves to the party that runs it. Throws UnknownParty
+   * for an unknown name.
    */
   party(name: string, facts: readonly DeclaredItem[]): string {
     const declared = facts.flatMap(({ party }) => party ?? []);

@@ -1,6 +1,7 @@
 /**
- * Converts `--pulled-copy` and `--pulled-since` of `lockholm custody declare` into facts about the off-site
- * backup: who holds it, and how old its data is. server/custody/records/off-site-backup.ts reads those facts.
+ * Converts `--pulled-copy` and `--pulled-since` of `lockholm custody declare` into facts (statements for the
+ * custody report) about the off-site backup: who holds it, and how old its data is.
+ * server/custody/records/off-site-backup.ts reads those facts.
  */
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
@@ -9,12 +10,14 @@ import type { DeclaredItem, Replacement } from '../installation/declarations-fil
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { type DeclaredNames, OURSELVES } from './declared-names.ts';
 
+/** The name by which the custody report refers to the off-site backup. */
 const place = backupName(OFF_SITE_BACKUP);
 /**
- * The holder's kind of party, which implies no other access. `backup-provider` would replace a backup
- * bucket's provider.
+ * The role that is declared for a holder of the off-site backup. It implies no other access. The role
+ * `backup-provider` would not do, because the holder would then replace the provider of the backup's bucket.
  */
 const KIND = 'copy-holder';
+/** The party that stands for the operator's own staff as the holder. */
 const OWN_HOLDER = 'holder of the pulled copy';
 
 interface Context {
@@ -24,6 +27,10 @@ interface Context {
   readonly at: string;
 }
 
+/**
+ * Declares who holds the off-site backup. If the answer is OWN_HARDWARE, which here means "no holder", it
+ * declares that the off-site backup has been erased.
+ */
 export function pulledCopy(answer: string, { known, facts, at }: Context): Replacement {
   const reader = { fact: 'reader', place };
   const instead = [reader, { fact: 'place', place }];
@@ -45,14 +52,16 @@ export function pulledCopy(answer: string, { known, facts, at }: Context): Repla
 }
 
 /**
- * Returns the facts for a further machine with these holders. Other holders stay. Earlier declarations that
- * the copy is erased, or has no data before some time, are withdrawn, because they were about other runs.
+ * Returns the facts for an additional backup machine with these holders. Other holders stay declared. Earlier
+ * declarations that the off-site backup is erased, or has no data before some time, are withdrawn, because
+ * they do not cover the new machine.
  */
 export const addedCopy = (names: readonly string[], context: Context): Replacement => ({
   instead: ['place', 'pruned'].map((fact) => ({ fact, place })),
   facts: pulledCopy(names.join(), context).facts,
 });
 
+/** Declares the time of the oldest data in the off-site backup. */
 export function pulledSince(answer: string): Replacement {
   const time = Date.parse(answer);
   if (!/^\d{4}-\d\d-\d\d(?:T[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d))?$/.test(answer) || !(time <= Date.now()))

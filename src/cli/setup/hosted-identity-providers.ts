@@ -1,7 +1,7 @@
 /**
- * Recognizes well-known hosted identity providers. Users often call such a provider their own. Declaring it
- * so would hide its company, and the government that can compel that company, from the custody report. The
- * list is not complete.
+ * Recognizes well-known hosted identity providers. Operators often declare that they run such a provider
+ * themselves, which would hide its company, and the government that can compel that company, from the custody
+ * report. The list is not complete.
  */
 
 const companies = new Map([

@@ -20,12 +20,16 @@ import { writtenSettings } from './preflight.ts';
 import { type Answers, passedSettings } from './questions.ts';
 
 export interface HostPlan extends MachinePlan {
+  /** The kind of host, such as `key-host`, and its definition. */
   readonly name: KindName;
   readonly kind: MachineKind;
   readonly answers: Answers;
 }
 
-/** The answers that describe a host's servers, for each method of enrollment. */
+/**
+ * The answers that describe a host's servers, for each method of enrollment: with a one-time code, or with a
+ * tenant's AWS profile.
+ */
 const SERVER_ANSWERS: Readonly<Record<MachineKind['admission'], readonly string[]>> = {
   code: ['server', 'address'],
   profile: ['profile', 'zones', 'address', 'provider', 'provider-law'],
@@ -43,7 +47,10 @@ export const answerKeys = ({ settings, admission }: MachineKind): readonly strin
 /** Whether a host of this kind has used the data folder. */
 export const isFolderOf = ({ link }: MachineKind, data: string): boolean => existsSync(join(data, link.mark));
 
-/** Returns the path of a host's pre-shared key. If the seal has its own folder, the key is kept there. */
+/**
+ * Returns the path of the pre-shared key with which a host and its servers authenticate each other. A key
+ * host has a setting for that path, and other hosts keep the key in their data folder.
+ */
 export const keyFileOf = ({ kind, settings }: HostPlan): string =>
   kind.seal === 'with-copy' ? settings.keyHostKey : join(settings.data, `${kind.link.command}-key`);
 

@@ -1,6 +1,6 @@
 /**
- * Chooses the default folder for on-demand backups, so that the operator can make one before an upgrade
- * without further setup.
+ * Chooses the default folder for on-demand backups (those of `lockholm backup create`), so that the operator
+ * can make one before an upgrade without further setup.
  */
 import { accessSync, constants } from 'node:fs';
 import { dirname } from 'node:path';
@@ -27,8 +27,8 @@ export function chooseSnapshotFolder(backup: string): string | undefined {
 }
 
 /**
- * Returns the folder for on-demand backups if `init` has chosen it. A folder that the operator has chosen may
- * contain unrelated files.
+ * Returns the folder for on-demand backups if `init` has chosen it. Returns undefined for a folder that the
+ * operator has chosen, because that may contain unrelated files.
  */
 export const findChosenSnapshotFolder = ({ backup, onDemandBackups }: Settings): string | undefined =>
   backup !== null && onDemandBackups === besideBackup(backup) ? onDemandBackups : undefined;

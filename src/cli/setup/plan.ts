@@ -1,6 +1,7 @@
 /**
  * Converts the answers of `lockholm init` into the plan for a new server: its settings, its declarations for
- * the custody report, and the rules for its custodians. Nothing in this file changes the machine.
+ * the custody report, and the rules for its custodians, the approvers in multi-party approval. Nothing in
+ * this file changes the machine.
  */
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -34,14 +35,18 @@ export interface Site {
 
 /** The part of a plan that servers and hosts have in common. */
 export interface MachinePlan extends Site {
+  /** The content of the configuration file. */
   readonly settingsText: string;
+  /** The path of the recovery folder, which is kept offline and has the copies that a restore needs. */
   readonly recovery: string;
+  /** The custodians' approval rules, if the server has custodians. */
   readonly rules: Rules | undefined;
 }
 
 export interface Plan extends MachinePlan {
   readonly url: URL;
   readonly backup: string;
+  /** What is needed to unseal the server at each start. */
   readonly sealNeeds: (typeof SEAL_NEEDS)[number];
   /** The ID of the company's own account, unless the company uses the first account. */
   readonly company: string | undefined;
@@ -66,7 +71,8 @@ export function planServer(answers: Answers): Plan {
     throw new Failure('Give --account or --sign-in-account, but not both.', EXIT_USAGE);
   const company = account === FIRST_ACCOUNT ? undefined : account;
   const opensConsole = 'sign-in' in answers && !('console-listen' in answers);
-  // An on-demand backup needs no approval, and keeps deleted keys for longer than custodians may have agreed.
+  // Choose no folder for on-demand backups if there are custodians. Such a backup needs no approval, and
+  // keeps deleted keys for longer than custodians may have agreed.
   const snapshots =
     'custodians' in answers || 'store' in answers
       ? undefined
@@ -137,7 +143,8 @@ export function declareIssuer(file: DeclarationsFile, answers: Answers): void {
 }
 
 const contextOf = ({ store }: Answers) => ({
-  // Cluster nodes share their declarations, so those cannot name a single machine.
+  // The nodes of a high-availability cluster share their declarations, so the declarations name `this`
+  // instead of one machine.
   host: store === undefined ? hostname() : THIS,
   known: new DeclaredNames(),
   by: process.env.SUDO_USER ?? processUser(),

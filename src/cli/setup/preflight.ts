@@ -1,6 +1,9 @@
 /**
  * The checks that `lockholm init` runs before it writes the first file. They refuse a plan that would fail
  * halfway or overwrite anything.
+ *
+ * The *seal* is the file that protects the root key. The *recovery folder* is kept offline, and gets a copy
+ * of the seal and of everything else that a restore needs.
  */
 import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
@@ -48,7 +51,7 @@ const refusal = (text: string): Failure => new Failure(`${text}\nNothing was cha
 export const writtenSettings = ({ settings: config }: Pick<Layout, 'settings'>): Settings =>
   asUsageError(() => loadSettings({ flags: { config }, env: {}, cwd: '/' }));
 
-/** Throws Failure unless an earlier run had the same answers. */
+/** Throws Failure unless the files of an earlier run match the current answers. */
 export function requireSameAnswers({ layout, settings, rules }: MachinePlan): void {
   const undated = (all: Settings) => ({
     ...all,
@@ -91,13 +94,17 @@ export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
     if (isNew && bucket) await checkBucket(bucket, isDryRun);
 }
 
-/** Rejects with Failure if the settings name a key host, and a start would have to wait for it. */
+/**
+ * Rejects with Failure if the settings name a key host, and the server would have to wait for that host at
+ * startup.
+ */
 export async function checkKeyHost({ settings }: Site): Promise<void> {
   if (settings.keyHost === null) return;
   try {
     using _ = await useKeyHost(settings, isNewServer(settings) ? 'new' : 'command');
   } catch (error) {
-    // This also runs after the key host's code is used up, so it cannot promise that nothing was changed.
+    // The message omits "Nothing was changed", because this check also runs after the key host's one-time
+    // enrollment code has been used.
     throw new Failure(messageOf(error), EXIT_USAGE, error);
   }
 }
@@ -116,8 +123,8 @@ export function checkPlaces({ layout, settings, recovery }: MachinePlan): void {
         `${inner} is within ${folder}. Data, seal, backup and recovery each need a folder of their own.`,
       );
   }
-  // The service has private temporary folders, so its custody report would wrongly treat the seal's copy as
-  // offline.
+  // Refuse a temporary folder. The service has its own private /tmp and /var/tmp, so it would not see the
+  // seal's copy there, and its custody report would wrongly treat the copy as offline.
   if (layout.isSystem && ['/tmp', '/var/tmp'].some((folder) => isWithin(recovery, folder)))
     throw refusal(`${recovery} is temporary. Give --recovery-folder on a removable disk.`);
   if (copiesSeal(settings)) checkPlaceOfCopy(settings, recovery);
@@ -150,10 +157,11 @@ export function requireUnused({ layout, settings, recovery }: MachinePlan, isAdo
   const file = [unit, rules, request, prometheus, ...(isAdopted ? [] : [settings.seal])].find(existsSync);
   if (file !== undefined)
     throw refusal(`${file} exists, and is never overwritten. To check a server: lockholm doctor`);
-  // These folders become private, and some change their owner, which must not happen to other files.
+  // These folders must be empty, because `init` makes them private and changes the owner of some. That must
+  // not affect unrelated files.
   const folders = [
     ...(isAdopted ? [] : [data, dirname(sealOrKey(settings))]),
-    // A tenant's recovery folder also has the secrets of its key stores.
+    // A tenant's recovery folder need not be empty, because it also has the secrets of its key stores.
     ...(kindOf(settings)?.owner === 'tenant' ? [] : [recovery]),
     ...(backup === null || isBucketUrl(backup) ? [] : [backup]),
   ];
@@ -176,6 +184,7 @@ function requireWritable(folder: string): void {
 
 /** The folders that the sandbox of packaging/lockholm.service hides from the service. */
 const HIDDEN = ['/home', '/root', '/run/user', '/tmp', '/var/tmp', '/dev'];
+/** The ids of an unprivileged user, for testing access before the service's user exists. */
 const NO_USER = { uid: 65_534, gid: 65_534 };
 
 /** Throws Failure unless the service could use its program, port, files and folders. */

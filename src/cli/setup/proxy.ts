@@ -49,8 +49,8 @@ export function withEnvironmentProxies(given: Answers): Answers {
 }
 
 /**
- * Returns the hosts to which a server without a proxy connects directly. They must bypass a proxy that is
- * added only for SSO.
+ * Returns the hosts to which a server without a proxy connects directly. If a proxy is later added only for
+ * SSO, these hosts must bypass it.
  */
 export function directHosts(settings: Settings): readonly string[] {
   const { backupEndpoint, objectsEndpoint, witnesses, webIdentityIssuers, signIn } = settings;

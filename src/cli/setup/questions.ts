@@ -26,10 +26,13 @@ import { OURSELVES } from './declared-names.ts';
 export type Answers = Readonly<Record<string, string | undefined>>;
 
 export interface Question {
+  /** The name of the flag, without its dashes. */
   readonly key: string;
+  /** The placeholder for the flag's value in the help, such as `<file>`. */
   readonly takes: string;
+  /** The text of the prompt and of the help. */
   readonly text: string;
-  /** Set for a setting that `machines` has replaced, which the help leaves out. */
+  /** Set for an older setting that the setting `machines` has replaced. The help leaves such settings out. */
   readonly isFormer?: boolean;
   /**
    * Set if only a server with several operators or with customers needs the answer. The help lists such
@@ -40,7 +43,10 @@ export interface Question {
   readonly parse: (answer: string, folder: string) => string;
   /** Returns whether the question applies, given the earlier answers. By default it does. */
   readonly applies?: (earlier: Answers) => boolean;
-  /** The default, which may be empty. Without one, a question that applies must be answered. */
+  /**
+   * Returns the default answer, which may be empty. Without a default, a question that applies must be
+   * answered.
+   */
   readonly fallback?: (earlier: Answers) => string;
 }
 
@@ -58,6 +64,7 @@ export const peopleIn = (text: string | undefined, folder = '/') =>
     return { name, file, sshKey: key.text };
   });
 
+/** Returns the common fields of a question that takes the public SSH keys of at least `least` people. */
 const keyFiles = (least: number) => ({
   takes: '<files>',
   fallback: () => '',
@@ -76,6 +83,7 @@ const count = (min: number, max: number) => ({
   fallback: () => String(min),
 });
 
+/** Converts the definition of a server setting to a question. */
 function questionFor({
   key,
   takes = '',
@@ -100,21 +108,26 @@ function questionFor({
 
 /**
  * The settings that `init` accepts and writes to the configuration file. `--dev` is excluded because it is
- * for tests, `--init` because it is not applied under custodians, and `--as` because it is a separate option.
+ * for tests, `--init` because a server with custodians (multi-party approval) does not apply it, and `--as`
+ * because it is a separate option.
  */
 export const passedSettings = [...settingRows, { ...machinesRow, parse: String }].filter(
   ({ key, takes }) => takes && key !== 'init' && key !== 'as',
 );
 
+/** Returns the question for a server setting, with some of its fields replaced. */
 const setting = (key: string, changes: Partial<Question>): readonly Question[] =>
   passedSettings.filter((row) => row.key === key).map((row) => ({ ...questionFor(row), ...changes }));
 
 /** The values of `--seal-needs`: what is needed to unseal the server at each start. */
 export const SEAL_NEEDS = ['nothing', 'people', 'machine'] as const;
 
+/** The `applies` of a question that is never prompted for. */
 const never = () => false;
+/** The `fallback` of an optional question. */
 const none = () => '';
 const places = ({ folder }: Answers) => defaultPlaces(layoutFor(folder));
+/** Whether the answers describe a high-availability cluster, that is, name a PostgreSQL database. */
 const hasNodes = ({ store }: Answers) => store !== undefined;
 const listsKeyHost = ({ machines = '' }: Answers): boolean =>
   [parseDocument(machines).toJS()].flat().some((entry) => entry?.kind === 'key-host');
@@ -131,7 +144,10 @@ function bucketQuestions(name: string): readonly Question[] {
   ];
 }
 
-/** The answers that only `--as` takes. They become the entry of the server in the setting `machines`. */
+/**
+ * The questions that apply only with `--as`, which sets up a host instead of a server. Their answers become
+ * the entry of the server in the setting `machines`.
+ */
 export const machineQuestions: readonly Question[] = [
   {
     key: 'server',

@@ -21,7 +21,8 @@ export const SETTINGS_COPY = DEFAULT_FILE;
 
 /**
  * Returns the file name for the copy of a machine's configuration. A tenant's HSM hosts can share one
- * recovery folder, so their file names include their zones, which are unique. Other machines have no zones.
+ * recovery folder, so each file name includes the host's availability zones, which no other host has. Other
+ * machines have no zones.
  */
 export const settingsCopyFor = (zones: readonly string[] | null): string =>
   zones?.length ? `lockholm-${zones.toSorted().join('+')}.yaml` : SETTINGS_COPY;

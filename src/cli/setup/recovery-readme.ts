@@ -1,6 +1,7 @@
 /**
- * The README of the recovery folder, for an operator who opens the safe after a disaster. It contains no
- * secret and no value of a setting. No command reads it, so a recovery folder without it is complete.
+ * The README of the recovery folder, which is kept in a safe and has the secrets that a restore needs. The
+ * README is for an operator who opens that folder after a disaster. It contains no secret and no value of a
+ * setting. No command reads it, so a recovery folder without it is complete.
  */
 import type { MachineKind } from '../../server/platform/machines/kinds.ts';
 import type { Settings } from '../../server/settings/settings.ts';

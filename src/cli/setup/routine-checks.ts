@@ -2,9 +2,9 @@
  * Generates the systemd units that check a server every week:
  * docs/deployment/production-setup.md#the-weekly-checks.
  *
- * The checks do not read the backup, because the scrub does that. They run no restore drill either: it would
- * use the server's own seal, and so would not test the copy in the recovery folder. `doctor` reports when a
- * drill is due.
+ * The checks do not read the backup, because the server's background integrity check does that. They run no
+ * restore drill either: it would use the server's own seal, and so would not test the offline copy of the
+ * seal that a real restore needs. `doctor` reports when a drill is due.
  */
 
 import { CHECKS, type Layout } from '../installation/layout.ts';
@@ -19,9 +19,9 @@ import { unitCommand, unitText } from './service.ts';
 const OF_SERVER = /^(?:#|$|Type=|Exec|Restart|Timeout|LimitNOFILE=|AmbientCapabilities=)/;
 
 /**
- * Returns the unit that runs the checks. They read files that the API process can write, so they have only
- * the server's permissions, and parse the audit log in the kernel's sandbox. With `isAnotherNode`, they
- * expect no record of a restore drill.
+ * Returns the unit that runs the checks. The checks read files that the API process can write, so they run
+ * with only the server's permissions, and parse the audit log in the kernel's sandbox. `isAnotherNode` is for
+ * an additional node of a high-availability cluster, where the checks expect no record of a restore drill.
  */
 export function checkUnitText(site: Site, isAnotherNode = false): string {
   const lines = unitText(site).split('\n');

@@ -1,6 +1,6 @@
 /**
- * Sets up the systemd service of a server or host: its user, its folders, its unit file and its Prometheus
- * configuration.
+ * Sets up the systemd service of a server, or of a key, HSM or volume host: its user, its folders, its unit
+ * file and its Prometheus configuration.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -42,7 +42,10 @@ export function addServiceUser(site: Site): void {
     throw new Failure(`The user lockholm cannot be created: ${stderr.trim()}`);
 }
 
-/** Returns the path of the seal. With a key host, the pre-shared key takes its place on the machine. */
+/**
+ * Returns the path of the seal, the file that protects the root key. A server with a key host has no seal, so
+ * the path of its pre-shared key for that host is returned instead.
+ */
 export const sealOrKey = ({ seal, keyHost, keyHostKey }: Settings): string =>
   keyHost === null ? seal : keyHostKey;
 
@@ -51,12 +54,16 @@ export const kindOf = ({ as }: Settings): MachineKind | undefined =>
   as === 'server' ? undefined : machineKinds[as];
 
 /**
- * Whether this machine's recovery folder gets a copy of the seal. That of a server with a key host does not.
+ * Whether `init` copies this machine's seal to the recovery folder, which is kept offline for restores. It
+ * does not for a server with a key host.
  */
 export const copiesSeal = (settings: Settings): boolean =>
   settings.keyHost === null && (kindOf(settings)?.seal ?? 'with-copy') === 'with-copy';
 
-/** Returns the folder of the seal, unless there is no seal, or it has no copy and is in the data folder. */
+/**
+ * Returns the seal's folder as a list of one. The list is empty for a host without a seal, and for a host
+ * whose seal has no recovery copy and is in the data folder.
+ */
 function sealFolders(settings: Settings): readonly string[] {
   const folder = dirname(sealOrKey(settings));
   const seal = kindOf(settings)?.seal;
@@ -111,8 +118,8 @@ const quote = (path: string): string =>
 const quoteArgument = (path: string): string => quote(path).split('$').join('$$');
 
 /**
- * Matches the lines that a user's unit keeps. A user's service manager cannot switch users, and on many
- * systems cannot create a sandbox.
+ * Matches the lines of the unit that are kept for a per-user service. A user's service manager cannot switch
+ * users, and on many systems cannot create a sandbox.
  */
 const FOR_USERS =
   /^(?:\[|Description|Documentation|Type|Exec|Restart|Timeout|UMask|Limit|MemorySwapMax|NoNewPrivileges|WantedBy)/;
@@ -131,9 +138,13 @@ const profileLines = (): readonly string[] =>
 
 const guideUrl = (page: string): string => quote(`file://${encodeURI(join(programFolder, '..', page))}`);
 
-/** Returns the values in which a machine's unit differs from a server's. Null removes a line. */
+/**
+ * Returns the values in which the unit of a key, HSM or volume host differs from a server's. Null removes a
+ * line.
+ */
 function machineValues({ title, unit, admission }: MachineKind, serve: string) {
-  // A host exits with code 2 after its account has marked it as lost.
+  // Do not restart a tenant's host after exit code 2, which it returns once its account has marked it as
+  // lost.
   const ofProfile = admission === 'profile' ? ['RestartPreventExitStatus=2', ...profileLines()] : [];
   return {
     Description: `Lockholm ${title}`,
@@ -158,8 +169,8 @@ export function unitText({ layout, settings }: Site): string {
     Documentation: guideUrl('docs/deployment/production-setup.md'),
     Wants: kind ? 'network-online.target' : `network-online.target ${CHECKS}.timer`,
     After: 'network-online.target remote-fs.target',
-    // `systemctl start` returns when the next command can work. A sealed server must keep running, so a
-    // timeout is ignored.
+    // With `admin wait`, `systemctl start` returns only when the server is ready. A timeout of that command
+    // is ignored (`-`), because a sealed server must keep running.
     ExecStart: `${run('serve')}\nExecStartPost=-${run('admin wait')}`,
     ExecReload: run('admin reload'),
     // A disk or a database may be late after a reboot. Without a pause, systemd gives up after five attempts.
@@ -188,7 +199,7 @@ export function unitText({ layout, settings }: Site): string {
 }
 
 /**
- * Returns the commands that give a system-wide service write access to those of its folders that it cannot
+ * Returns the commands that give a system-wide service write access to any of its folders that it cannot
  * write to yet.
  */
 export function commandsForNewFolders({ layout, settings }: Site): readonly string[] {

@@ -1,9 +1,12 @@
 /**
- * The steps with which `lockholm init` sets up a machine, and the code that runs them.
+ * The steps with which `lockholm init` sets up a machine, and the code that runs them. The steps create the
+ * seal (the file that protects the root key), and copy it with the other secrets to the *recovery folder*,
+ * which is kept offline.
  *
- * Each step can be repeated after an interruption, and none overwrites a file. Only the hosts' pre-shared
- * keys are written before the configuration file, so any other existing file belongs to the same plan. The
- * systemd unit is written last, so that systemd cannot start an incomplete server.
+ * Each step can be repeated after an interruption, and none overwrites a file. The configuration file is
+ * written first, apart from the pre-shared keys for key, HSM and volume hosts. So any other file that exists
+ * was written for the same plan. The systemd unit is written last, so that systemd cannot start an incomplete
+ * server.
  */
 
 import { existsSync } from 'node:fs';
@@ -82,7 +85,10 @@ export async function runStep<T>(what: string, where: string, run: () => Promise
   }
 }
 
-/** Returns the steps for a new server, or for the first node of a cluster. `keySteps` enroll its hosts. */
+/**
+ * Returns the steps for a new server, or for the first node of a high-availability cluster. `keySteps` fetch
+ * the pre-shared keys of its key, HSM and volume hosts.
+ */
 export function serverSteps(plan: Plan, keySteps: readonly Step[]): readonly Step[] {
   const { layout, settings, rules } = plan;
   return [
@@ -99,7 +105,7 @@ export function serverSteps(plan: Plan, keySteps: readonly Step[]): readonly Ste
   ];
 }
 
-/** Returns the steps for a machine that has copies of the first node's settings and seal. */
+/** Returns the steps for an additional node, which has copies of the first node's settings and seal. */
 export function nodeSteps(site: Site, keySteps: readonly Step[]): readonly Step[] {
   const adopt = async () => {
     await prepareFolders(site);
@@ -141,7 +147,8 @@ export function serviceSteps(site: Site, isAnotherNode = false): readonly Step[]
   const link = userSettingsLink();
   const linkSettings = async () => {
     await mkdir(dirname(link), { recursive: true, mode: 0o700 });
-    // A link that a removed server left behind works again once a restore has put back its settings.
+    // Keep a link that already leads to these settings. A link that a removed server left behind works again
+    // once a restore has put back its settings.
     if (await isSameFile(layout.settings, link)) return;
     if (!existsSync(link)) await rm(link, { force: true });
     await symlink(layout.settings, link);
@@ -167,7 +174,8 @@ export async function ensureFile(path: string, content: string | Buffer, mode: n
 }
 
 /**
- * Root must not follow links in the service's folders, because the service's user could have created them.
+ * The flags that open a file without following a link. Root must not follow links in the service's folders,
+ * because the service's user could have created them.
  */
 const NO_LINK = constants.O_RDONLY | constants.O_NOFOLLOW;
 export const readServiceFile = (path: string): Promise<string> =>
@@ -215,7 +223,7 @@ export async function prepareFolders(site: Site): Promise<void> {
   }
 }
 
-/** Creates the repository, unless an earlier run has. */
+/** Creates the backup repository, unless an earlier run has. */
 export async function createRepository(plan: Site & Pick<Plan, 'backup'>): Promise<void> {
   const { backup, settings } = plan;
   const bucket = backupBucket(settings);
@@ -224,7 +232,7 @@ export async function createRepository(plan: Site & Pick<Plan, 'backup'>): Promi
     ? await client.get(IDENTITY_FILE, 1024).finally(() => client.close())
     : existsSync(join(backup, IDENTITY_FILE));
   if (exists) return;
-  // An interrupted run leaves only this folder.
+  // Remove the folder `partial`, which is all that an interrupted run leaves behind.
   if (!client && namesIn(backup).join() === 'partial') await rm(join(backup, 'partial'), { recursive: true });
   await runAsService(plan, 'backup', 'init', backup);
 }
@@ -240,7 +248,7 @@ async function createSeal(plan: Plan): Promise<void> {
 /** Throws Failure if there is no seal, although an earlier run has created one. */
 export function refuseLostSeal({ settings: { seal, data, as }, recovery }: MachinePlan): void {
   const copy = join(recovery, SEAL_COPY);
-  // A key host has its data folder before its seal.
+  // Only a server's data proves that a seal existed. A key host creates its data folder before its seal.
   const hasData = as === 'server' && namesIn(data).length > 0;
   if (!existsSync(seal) && (existsSync(copy) || hasData))
     throw new Failure(
@@ -270,7 +278,8 @@ export async function saveReadme({ recovery, settings }: MachinePlan): Promise<v
 
 /**
  * Starts a temporary server for the steps that need one: saving the root access key, creating the company's
- * account and the first role, and drafting the custodians' first request.
+ * account and the first role, and drafting the request that installs the first rules for multi-party
+ * approval.
  */
 const startOnce = (plan: Plan): Promise<void> =>
   whileServing(plan, async () => {
@@ -322,6 +331,9 @@ async function readFirstKey(path: string): Promise<string> {
   return credentialsSection('default', assertDefined(key, 'access key'));
 }
 
+/**
+ * Creates the first account's root access key on a high-availability cluster, and returns it as a profile.
+ */
 async function createNodesKey(data: string): Promise<string> {
   const { AccessKey } = await callOperator(data, 'CreateAccessKey', { AccountId: FIRST_ACCOUNT });
   const { AccessKeyId, SecretAccessKey } = assertDefined(AccessKey, 'access key');

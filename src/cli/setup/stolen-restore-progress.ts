@@ -1,18 +1,27 @@
 /**
- * The file that lets `init --restore --stolen` continue after an interruption. It is written before the
- * restored data gets its name, and removed after the last step. It holds no secret, and only what a later run
- * cannot find out again. Whether the server is promoted, or its seal rotated, is always asked of the server.
+ * The progress file of `init --restore --stolen`, which replaces a compromised server. The file lets that
+ * command continue after an interruption. It is written before the restored data folder gets its final name,
+ * and is removed after the last step.
+ *
+ * It holds no secret, and only what a later run cannot determine again. The command always asks the server
+ * whether it has been promoted, and whether its seal has been rotated.
  */
 import { mkdir } from 'node:fs/promises';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
 import { filesBeside, type Layout } from '../installation/layout.ts';
 
 export interface Progress {
-  /** Random, so that the attacker cannot have put it into the recovery folder. */
+  /**
+   * A random id of this restore. The attacker cannot predict it, and so cannot have put it into the recovery
+   * folder.
+   */
   readonly id: string;
   /** The command line that continues the restore. */
   readonly command: string;
-  /** The recovery folder that the operator has reviewed. */
+  /**
+   * The path of the recovery folder (the offline copies of the seal and the configuration), which the
+   * operator has reviewed.
+   */
   readonly recovery: string;
   /** The path of the restored backup, the name of its newest recovery point, and the value of `--at`. */
   readonly from: string;
@@ -41,7 +50,7 @@ export async function readProgress({ stolenRestore }: Layout): Promise<Progress 
 /**
  * Returns the lines that lead back to the unfinished restore of the server with this configuration file, or
  * undefined if there is none. They replace a command's usual next steps, which would skip the review of the
- * seal's slots and the update of the recovery folder.
+ * seal's unseal methods and the update of the recovery folder.
  */
 export async function describeUnfinishedRestore(
   settingsFile: string | undefined,

@@ -19,7 +19,10 @@ import type { Plan } from './plan.ts';
 import { enableChecksLine } from './routine-checks.ts';
 import { sealOrKey } from './service.ts';
 
-/** Prints a warning if the seal, the backup or the recovery folder shares a disk that it should not share. */
+/**
+ * Prints a warning if the seal, the backup or the recovery folder (the offline copies for a restore) shares a
+ * disk that it should not share.
+ */
 export function showSharedDisks({
   settings,
   backup,
@@ -39,7 +42,7 @@ export function showSharedDisks({
 /** Whether systemd is running, by the test of sd_booted(3). */
 export const hasSystemd = (): boolean => existsSync('/run/systemd/system');
 
-/** Returns a command such as `systemctl restart lockholm`, for the manager of this layout. */
+/** Returns a command such as `systemctl restart lockholm`, with `--user` for a per-user installation. */
 export const systemctlLine = ({ isSystem }: Layout, verb: string): string =>
   `systemctl ${isSystem ? '' : '--user '}${verb} lockholm`;
 
@@ -61,6 +64,7 @@ export function startCommand(layout: Layout): string {
  */
 function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
   const [seal, folder] = [settings.seal, recovery].map(quoteForShell);
+  // The seal's current unseal method, which the shares replace.
   const slot = settings.sealPkcs11 ? 'pkcs11' : settings.sealCommand ? 'command' : 'file';
   const asService = (line: string) =>
     layout.isSystem && line.startsWith('lockholm seal unseal') ? `runuser -u lockholm -- ${line}` : line;
@@ -68,8 +72,8 @@ function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
   return settings.store === null
     ? [
         ...steps.map((step) => (parseStep(step).instruction === '' ? step : `# ${step}`)),
-        // The share holders are in the operator's jurisdiction, but a token or a program may belong to
-        // another company.
+        // The share holders' jurisdiction must be declared if the seal used a PKCS#11 token or a program,
+        // because that may belong to another company. Otherwise they inherit the operator's jurisdiction.
         ...(slot === 'file' ? [] : [`lockholm custody declare --law ${SLOT_HOLDERS}=YOUR_COUNTRY`]),
         `mv ${seal}.generation-* ${folder}/ && cp ${seal} ${folder}/seal`,
       ]
@@ -120,9 +124,9 @@ export function selectCommands(layout: Layout): readonly string[] {
 }
 
 /**
- * Returns the command that declares who controls a host. Until it has run, the custody report does not count
- * the host as a protection. `--root` cannot be added later, because a former administrator is assumed to have
- * kept the host's secrets.
+ * Returns the command that declares who controls a key, HSM or volume host. Until it has run, the custody
+ * report does not count the host as a protection. `--root` cannot be added later, because a former
+ * administrator is assumed to have kept the host's secrets.
  */
 export const declareMachine = (host: string): string =>
   '# If other people administer that machine, add --root NAMES. If it is rented: --provider NAME --provider-law LAW\n' +

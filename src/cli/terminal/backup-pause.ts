@@ -10,7 +10,10 @@ import { printable } from '../../base/text/printable.ts';
 import { printNotice } from './output.ts';
 import { progressLine } from './progress.ts';
 
-/** The backoff between attempts. Each attempt adds an audit event, and may cost a request to the source. */
+/**
+ * The backoff between attempts. Each attempt adds an audit event, and in a migration it may cost a request to
+ * the source service.
+ */
 const pauseMs = exponentialBackoff(1000, 60_000);
 const REPEAT_NOTICE_MS = 3_600_000;
 
@@ -37,6 +40,7 @@ export async function retryWhilePaused<T>(
   }
 }
 
+/** When each reason was last printed, by `performance.now`. */
 const announced = new Map<string, number>();
 
 /** Prints the reason of a pause, at most once an hour. `more` are further lines of advice. */

@@ -28,6 +28,7 @@ export function report(error: unknown, debug: boolean): void {
 
 /** Formats a file system error as Unix commands do, without Node's error code and system call. */
 function describeFileError(error: unknown): string | undefined {
+  // An error with `dest` involves two paths, as in a rename, and keeps Node's message.
   if (!(error instanceof Error) || 'dest' in error) return undefined;
   const { path, errno } = error as NodeJS.ErrnoException;
   return path === undefined || errno === undefined ? undefined : `${path}: ${getSystemErrorMessage(errno)}`;

@@ -8,7 +8,10 @@ export const FOR_PROVIDERS = 'Service providers and multi-party approval:';
 /** The names that some commands had in 0.5.0. They still work as aliases, but the help leaves them out. */
 const FORMER_NAME = /\|(?:give-up|rehearse)\b/;
 
-/** Headings that are not named here come first, in the order in which they were added. */
+/**
+ * Returns a heading's position in the help. Headings that are not listed here come first, in the order in
+ * which they were added.
+ */
 const rankOf = (heading: string): number => [...INIT_HEADINGS, FOR_PROVIDERS].indexOf(heading);
 
 /** The help configuration. Commands inherit it, so it MUST be set on the program before they are added. */

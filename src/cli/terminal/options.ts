@@ -19,9 +19,9 @@ export interface OptionGroup<Added, Rest extends unknown[] = []> {
 }
 
 /**
- * The options of a group, or of the command that a function returns. If the options are passed to a function
- * that declares its own type, give that type's keys as `_Needed`. The compiler then checks that each has a
- * flag.
+ * The type of the options of a group, or of the command that a function returns. If the options are passed to
+ * a function that declares its own type, pass that type's keys as `_Needed`. The compiler then checks that
+ * each key has a flag.
  */
 export type OptionsOf<Source, _Needed extends keyof Inferred<Source> = never> = Inferred<Source>;
 
@@ -37,8 +37,8 @@ export const optionGroup = <Added extends OptionValues, Rest extends unknown[]>(
 ) => add as unknown as OptionGroup<Added, Rest>;
 
 /**
- * Adds option types without adding flags, for values that a hook sets or whose flags come from the settings
- * table.
+ * Adds option types without adding flags, for values that a hook sets or whose flags come from the
+ * definitions of the server's settings.
  */
 export const setElsewhere = <Values extends OptionValues>() =>
   ((command: Command) => command) as unknown as OptionGroup<Values>;
@@ -50,5 +50,5 @@ export const onlyIf = <Added>(condition: boolean, group: OptionGroup<Added>) =>
 /** The same options, for a function whose callers also pass on values that may be undefined. */
 export type OrUndefined<Options> = { readonly [Name in keyof Options]: Options[Name] | undefined };
 
-/** Returns the names in a table as the choices of a flag, whose value then has the type of those names. */
+/** Returns the keys of an object as the choices of a flag, whose value then has the type of those keys. */
 export const namesOf = <Table extends object>(table: Table) => Object.keys(table) as (keyof Table & string)[];

@@ -11,6 +11,7 @@ export interface Terminal {
 }
 
 export const terminal: Terminal = { input: process.stdin, output: process.stderr };
+/** The exit code after Ctrl-C: 128 plus the number of SIGINT. */
 const INTERRUPTED = 130;
 
 /**
@@ -25,7 +26,8 @@ export function askOnControllingTerminal(): void {
   } catch {
     return;
   }
-  // Unlike standard input, this stream would keep the process alive while it is paused.
+  // Unreference the stream while it is paused. Unlike standard input, this stream would keep the process
+  // alive.
   input.on('pause', () => input.unref()).on('resume', () => input.ref());
   Object.assign(terminal, { input });
 }

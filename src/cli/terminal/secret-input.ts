@@ -1,6 +1,7 @@
 /**
- * Reads HSM passwords and unlock codes from a file, standard input, the environment or the terminal. An
- * argument, which every user of the machine can read, is accepted only for cloudhsm-cli's scripts.
+ * Reads HSM passwords and unlock codes (the secrets that unlock HSMs after a restart) from a file, standard
+ * input, the environment or the terminal. A command-line argument, which every user of the machine can read,
+ * is accepted only for cloudhsm-cli's scripts.
  */
 import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
@@ -17,8 +18,9 @@ export interface Secret {
   /** The option that names its file, such as `--password-file`. */
   readonly option: string;
   readonly file: string | undefined;
-  /** The value of `passwordOption`. */
+  /** The secret itself, if it was given with `--password`. */
   readonly argument?: string | undefined;
+  /** The name of the environment variable that may hold the secret. */
   readonly variable: string;
   readonly question: string;
   /** Asks twice, because the input is not shown. */
@@ -50,8 +52,9 @@ export async function readSecret(secret: Secret): Promise<string> {
 }
 
 /**
- * Reads the first line of a file, or the next line of standard input, which can have several secrets. From a
- * key store's secrets file, it reads the matching field, and returns undefined if that is missing.
+ * Reads the first line of a file, or the next line of standard input, which can have several secrets. If the
+ * file is the secrets file of a custom key store, it reads the matching field, and returns undefined if that
+ * is missing.
  */
 async function fromFile(file: string, { name, option, variable }: Secret): Promise<string | undefined> {
   const text =

@@ -1,14 +1,15 @@
 /**
- * Formats and parses a custom key store's secrets file, which has the administrator's password, the unlock
- * code, the recovery key and the CA certificate. See docs/internals/formats/key-store-secrets.md.
+ * Formats and parses a custom key store's secrets file, which has everything that its owner needs for the HSM
+ * cluster: the administrator's password, the code that unlocks the HSMs, the key that decrypts their backups,
+ * and the CA certificate. See docs/internals/formats/key-store-secrets.md.
  */
 import { readFileSync, statSync } from 'node:fs';
 
 const SECRETS_HEADER = 'lockholm key store secrets v1';
 
 /**
- * A field is undefined if its line is missing. For example, the unlock code is removed once a separate holder
- * has it.
+ * The content of a secrets file. A field is undefined if its line is missing. For example, the unlock code is
+ * removed once a separate holder has it.
  */
 export interface StoreSecrets {
   readonly clusterId: string | undefined;
@@ -59,6 +60,6 @@ export function parseSecrets(text: string): StoreSecrets | undefined {
   };
 }
 
-/** Returns undefined unless `path` is such a file. */
+/** Reads a secrets file. Returns undefined if `path` is missing, or is another kind of file. */
 export const readSecretsFile = (path: string): StoreSecrets | undefined =>
   statSync(path, { throwIfNoEntry: false })?.isFile() ? parseSecrets(readFileSync(path, 'utf8')) : undefined;

@@ -26,7 +26,8 @@ export function textTable(
 
 /**
  * Splits a table that is too wide into tables of similar size, so that its cells need not wrap. Each table
- * repeats the first `labels` columns. Only the body counts, because a header may wrap.
+ * repeats the first `labels` columns. The header does not count towards a column's width, because it may
+ * wrap.
  */
 export function splitTable(
   rows: readonly (readonly string[])[],
@@ -44,7 +45,10 @@ export function splitTable(
   );
 }
 
-/** Longer words are identifiers, which may be split across lines. */
+/**
+ * The length of the longest word that is kept on one line if possible. Longer words are identifiers, which
+ * may be split across lines.
+ */
 const LONG_WORD = 26;
 
 /**

@@ -17,7 +17,7 @@ import { allow, statementsFor } from '../roles.ts';
 export interface Principals {
   /** The ARNs that were chosen from the account's users and roles. */
   readonly chosen: readonly string[];
-  /** ARNs, separated by spaces. An ARN may contain a comma. */
+  /** The ARNs that the user has typed. They are separated by spaces, because an ARN may contain a comma. */
   readonly typed: string;
 }
 
@@ -31,6 +31,7 @@ export interface KeyDraft {
   readonly description: string;
   readonly tags: readonly Pair[];
   readonly administrators: Principals;
+  /** Whether the administrators may delete the key. */
   readonly canDelete: boolean;
   readonly users: Principals;
 }

@@ -39,6 +39,7 @@ const originChoices = [
   },
 ] as const;
 
+/** Returns the properties of a key spec. */
 const rowOf = (spec: KeySpec): KeySpecRow => keySpecs[spec];
 const specsFor = (usage: KeyUsageType) =>
   (Object.keys(keySpecs) as KeySpec[]).filter(

@@ -66,6 +66,7 @@ export function CreateKeyPage() {
   const { account, arn } = useIdentity();
   const root = `arn:${arn.split(':')[1]}:iam::${account}:root`;
   const [draft, change] = useDraft(initialDraft(useSearchParams()[0]));
+  // `isChecked` is set once the user has tried to leave an invalid step. Only then is the error shown.
   const [{ step, isChecked }, setProgress] = useState({ step: 0, isChecked: false });
   const { mutate, error, isPending, reset } = useAction(() => createKey(draft, root));
   const problems = problemsOf(draft);

@@ -27,8 +27,8 @@ export interface ResolvedProfile {
   readonly ignoresEndpoints: boolean;
   /**
    * Returns the configured endpoint of a service, or undefined if there is none. `service` is the SDK's
-   * service ID in any case, such as `KMS` or `S3 Control`. Throws a ProfileError if the profile refers to a
-   * `services` section that does not exist.
+   * service ID in upper or lower case, such as `KMS` or `S3 Control`. Throws a ProfileError if the profile
+   * refers to a `services` section that does not exist.
    */
   endpointOf(service: string): string | undefined;
   /**

@@ -57,7 +57,8 @@ export function findSource(
 }
 
 /**
- * Returns the source of one profile. `users` lists the profiles whose `source_profile` settings led to it.
+ * Returns the source of one profile. `users` lists the profiles whose `source_profile` settings led to this
+ * profile.
  */
 function sourceOfProfile(
   profiles: Profiles,

@@ -15,7 +15,8 @@ export async function requireTrustedFiles(profile: ResolvedProfile, data: string
   if (source === undefined || source.kind === 'environment' || firstSourceOf(source).kind === 'key') return;
   const folder = await realPathOf(data);
   for (const file of profile.profiles.files) {
-    // The server can replace its file with a link, or delete it after it was read, so both folders count.
+    // Check both the folder that the path names and the folder that it resolves to, because the server can
+    // replace its file with a link, or delete the file after it was read.
     const folders = [await realPathOf(dirname(file)), dirname(await realPathOf(file))];
     if (folders.includes(folder))
       throw new ProfileError(

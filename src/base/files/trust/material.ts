@@ -142,7 +142,8 @@ export const certificateFiles = (
     const { cert, key } = certificate;
     // Throws if one of them is not PEM, or the key belongs to another certificate.
     createSecureContext(certificate);
-    // That check accepts an empty key, and one of another algorithm. Both occur midway through a renewal.
+    // `createSecureContext` accepts an empty key, and a key of another algorithm. Both occur midway through a
+    // renewal, so compare the key with the certificate here.
     const block = key.split(/(?=-----BEGIN )/).find((each) => each.includes('PRIVATE KEY-----'));
     if (block === undefined || !createPublicKey(block).equals(new X509Certificate(cert).publicKey))
       throw new Error('the key file does not contain the key of the certificate');

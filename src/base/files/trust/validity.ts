@@ -14,6 +14,7 @@ export interface TlsCertificate {
 /** The extended key usages of RFC 5280, section 4.2.1.12. */
 const USAGES = { servers: '1.3.6.1.5.5.7.3.1', clients: '1.3.6.1.5.5.7.3.2' } as const;
 const ANY_USAGE = '2.5.29.37.0';
+/** The warning period before a certificate expires. */
 const NOTICE_MS = 14 * DAY_MS;
 /** The warning period for a CA. It is longer, because a new CA must be distributed to other machines. */
 const AUTHORITY_NOTICE_MS = 90 * DAY_MS;
@@ -71,8 +72,8 @@ export class Validity {
   }
 
   /**
-   * Returns a warning if renewal is overdue. Short-lived certificates are usually renewed with a third of
-   * their time left.
+   * Returns a warning if renewal is overdue. The warning period is at most a quarter of the lifetime, because
+   * short-lived certificates are usually renewed with a third of their time left.
    */
   warning(now: number): string | undefined {
     const notice = Math.min(
@@ -84,6 +85,7 @@ export class Validity {
 
   /** Returns why this certificate must not replace `current`, or undefined. */
   refusalToReplace(current: Validity, now: number): string | undefined {
+    // Whether the new certificate and the current one have no host name in common.
     const isForOthers =
       this.#purpose === 'servers' &&
       current.#names.length > 0 &&

@@ -1,6 +1,7 @@
 /**
  * The bridge's PKCS #11 functions for encryption, digests, signatures and random bytes (PKCS #11 v3.1,
- * sections 5.8 to 5.15, and 5.19).
+ * sections 5.8 to 5.15, and 5.19). The bridge forwards an application's calls to an HSM cluster. Each
+ * function is defined with its number in p11-kit's RPC protocol.
  */
 import type { Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { MAX_PLAINTEXT } from '../../../keys/hsm/protocol/messages.ts';
@@ -15,6 +16,7 @@ import { digests, mechanismOrNull } from '../rpc/mechanisms.ts';
 import { capacity, EMPTY, handle, input, type Output, output } from '../rpc/values.ts';
 import { inSession, withKey } from './define.ts';
 
+/** The attribute that a key needs for each kind of operation. */
 const attributeOf = {
   encrypt: CKA.ENCRYPT,
   decrypt: CKA.DECRYPT,
@@ -56,7 +58,7 @@ async function proceed(
   try {
     if (step === 'whole' && active.isMultiPart) throw new CallError('CKR_OPERATION_ACTIVE');
     const size = operation.outputSize(data.length, step !== 'part');
-    // Only decryption can return less than `size`, so only it is tried with a smaller buffer.
+    // Only the end of a decryption can return less than `size`, so only that is tried with a smaller buffer.
     const isExact = step === 'part' || kind !== 'decrypt';
     if (capacity === undefined || (isExact && capacity < size && signature === undefined)) return size;
     if (step === 'part') {
@@ -75,6 +77,7 @@ async function proceed(
   }
 }
 
+/** Defines a function that starts an operation with a key, such as C_EncryptInit. */
 const init = (id: number, kind: keyof typeof attributeOf) =>
   withKey(
     inSession(id, [mechanismOrNull, handle], [], (session, given, handle) =>
@@ -88,6 +91,7 @@ const init = (id: number, kind: keyof typeof attributeOf) =>
     ),
   );
 
+/** Defines a function that takes data and returns output, such as C_Encrypt or C_EncryptUpdate. */
 const transform = (id: number, kind: OperationKind, step: 'whole' | 'part') =>
   withKey(
     inSession(id, [input, capacity], [output], async (session, data, capacity) => [
@@ -95,9 +99,11 @@ const transform = (id: number, kind: OperationKind, step: 'whole' | 'part') =>
     ]),
   );
 
+/** Defines a function that takes a part of the message and returns nothing, such as C_SignUpdate. */
 const absorb = (id: number, kind: OperationKind) =>
   inSession(id, [input], [], (session, data) => proceed(session, kind, 'part', data, 0));
 
+/** Defines a function that ends a multi-part operation, such as C_EncryptFinal. */
 const final = (id: number, kind: OperationKind) =>
   withKey(
     inSession(id, [capacity], [output], async (session, capacity) => [

@@ -1,6 +1,6 @@
 /**
- * Helpers that define a PKCS #11 function of the bridge by its number in p11-kit's RPC protocol, its
- * arguments and its results.
+ * Helpers that define a function of the PKCS #11 bridge, which forwards an application's calls to an HSM
+ * cluster. A definition has the function's number in p11-kit's RPC protocol, its arguments and its results.
  */
 import type { Application, Session } from '../application.ts';
 import type { ResultName } from '../errors.ts';
@@ -11,8 +11,8 @@ export interface Pkcs11Function {
   readonly takes: readonly Argument<unknown>[];
   readonly returns: readonly Returned<unknown>[];
   /**
-   * Calls with the same queue run one at a time. `session` is the queue of the first argument. `login` is for
-   * calls that can change the login.
+   * Calls with the same queue run one at a time. With `session`, each session (the first argument) has a
+   * queue. `login` is one queue for all calls that can change the login. Calls with `none` never wait.
    */
   readonly queue: 'session' | 'login' | 'none';
   /** The return value if the HSM does not find an object. Default: CKR_OBJECT_HANDLE_INVALID. */

@@ -1,6 +1,7 @@
 /**
- * The bridge's PKCS #11 functions for objects and keys (PKCS #11 v3.1, sections 5.7 and 5.18). The bridge
- * enforces only the rules about sessions, and the HSM enforces all others.
+ * The bridge's PKCS #11 functions for objects and keys (PKCS #11 v3.1, sections 5.7 and 5.18). Each is
+ * defined with its number in p11-kit's RPC protocol. The bridge, which forwards an application's calls to an
+ * HSM cluster, enforces only the rules about sessions, and the HSM enforces all others.
  */
 import { type Template, valueIn } from '../../../keys/hsm/protocol/attributes.ts';
 import { CKA, CKM } from '../../../keys/pkcs11/constants.ts';
@@ -15,6 +16,7 @@ function requireWritable({ canWrite }: Session, isStored: boolean): void {
   if (isStored && !canWrite) throw new CallError('CKR_SESSION_READ_ONLY');
 }
 
+/** Whether the object is stored permanently in the HSMs (CKA_TOKEN), instead of ending with its session. */
 const isStoredObject = ({ application }: Session, object: string): boolean =>
   !application.sessionObjects.has(object);
 
@@ -125,8 +127,8 @@ export const objectFunctions = {
       [output],
       async ({ application: { hsm } }, mechanism, wrappingHandle, handle, capacity = 0) => {
         if (mechanism.type !== CKM.RSA_PKCS_OAEP) throw new CallError('CKR_MECHANISM_INVALID');
-        // Each wrap stores an export receipt, so a size query is answered from the wrapping key's modulus
-        // instead.
+        // Answer a query for the size from the wrapping key's modulus, without wrapping. The HSM would record
+        // each wrap as an export of the key.
         const { attributes } = await hsm.call('getAttributes', {
           handle: wrappingHandle,
           types: [CKA.MODULUS],

@@ -1,6 +1,7 @@
 /**
- * The bridge's PKCS #11 functions that describe the library, its single slot, and the token in that slot,
- * which is the HSM cluster (PKCS #11 v3.1, sections 5.4 and 5.5).
+ * The bridge's PKCS #11 functions that describe the library, its single slot, and the PKCS #11 token in that
+ * slot, which represents the HSM cluster (PKCS #11 v3.1, sections 5.4 and 5.5). Each function is defined with
+ * its number in p11-kit's RPC protocol.
  */
 import { keySizes, mechanismFunctions, mechanisms, schemes } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { CKF, CKK } from '../../../keys/pkcs11/constants.ts';
@@ -23,6 +24,7 @@ export function requireSlot(slot: number): void {
   if (slot !== SLOT) throw new CallError('CKR_SLOT_ID_INVALID');
 }
 
+/** Returns the list, or only its length if the application's array is too small. */
 const listFor = (capacity: number, all: readonly number[]) => (capacity < all.length ? all.length : all);
 
 export const tokenFunctions = {

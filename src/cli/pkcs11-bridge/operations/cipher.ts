@@ -28,6 +28,7 @@ export class Cipher implements Operation {
   readonly #scheme: Scheme | undefined;
   readonly #size: number;
   readonly #encrypts: boolean;
+  /** Input that has not been sent to the HSM yet. */
   #held = EMPTY;
   #position: Position = { blocks: 0 };
 
@@ -78,7 +79,7 @@ export class Cipher implements Operation {
   /** How many of `total` bytes can be processed before the end of the message is known. */
   #readyBytes(total: number): number {
     if (this.#scheme === 'gcm' || this.#isRsa) return 0;
-    // The last block of the ciphertext has the padding.
+    // When decrypting, hold back the last block, because it has the padding.
     const usable = this.#scheme === 'cbc-pad' && !this.#encrypts ? Math.max(0, total - 1) : total;
     return usable - (usable % BLOCK);
   }

@@ -3,7 +3,7 @@
  * this state, because the HSMs do not.
  */
 export interface Operation {
-  /** The bytes that it keeps in memory. */
+  /** The number of bytes that the operation keeps in memory. */
   readonly heldBytes: number;
   /**
    * The size of the output for `length` more bytes. It is exact for `update`, and an upper bound for

@@ -6,7 +6,10 @@ import { EMPTY } from '../rpc/values.ts';
 import { createDigest } from './digest.ts';
 import type { Operation } from './operation.ts';
 
-/** Shorter messages are sent whole, because an HSM is much faster at ECDSA of a message than of a digest. */
+/**
+ * The bridge itself hashes messages above this size. Shorter messages are sent whole, because an HSM is much
+ * faster at ECDSA of a message than of a digest.
+ */
 const HASHED_ABOVE = 16 * 1024;
 
 /**
@@ -17,6 +20,7 @@ export class Signature implements Operation {
   readonly #hsm: Login;
   readonly #key: { readonly handle: string; readonly mechanism: Mechanism };
   readonly #size: number;
+  /** The message so far, unless `#digest` has taken it. */
   #held = EMPTY;
   #digest: Operation | undefined;
 
@@ -53,7 +57,8 @@ export class Signature implements Operation {
   }
 
   /**
-   * Returns a new digest if the bridge hashes the message. Throws if it cannot, and the message is too long.
+   * Returns a new digest operation if the bridge is to hash the message. Throws if the message is too long
+   * for the HSM, and the mechanism does not allow hashing it here.
    */
   #digestFor({ length }: Buffer): Operation | undefined {
     const { scheme, hash } = mechanisms.get(this.#key.mechanism.type) ?? {};

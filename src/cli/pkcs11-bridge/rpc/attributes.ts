@@ -25,8 +25,8 @@ const MAX_ATTRIBUTES = 256;
 const ATTRIBUTE_SIZE = 24;
 
 /**
- * p11-kit sends CKA_DESTROYABLE as bytes, and has encodings for attributes of pkcs11t.h that HSMs do not
- * have.
+ * The attributes whose encoding in p11-kit differs from `attributeKind`, by CKA number. p11-kit sends
+ * CKA_DESTROYABLE as bytes, and has encodings for attributes of pkcs11t.h that the HSMs do not support.
  */
 const otherKinds = new Map<number, AttributeKind>([
   [CKA.DESTROYABLE, 'bytes'],
@@ -89,6 +89,7 @@ const readRequestedAttributes = (reader: Reader, canNest: boolean): readonly Req
     return { type, capacity, nested: hasNested ? readRequestedAttributes(reader, false) : [] };
   });
 
+/** The argument of C_GetAttributeValue: the attributes that the application asks for. */
 export const wanted: Argument<readonly RequestedAttribute[]> = {
   signature: 'fA',
   read: (reader, version) => readRequestedAttributes(reader, version > 0),
@@ -127,7 +128,8 @@ function writeAttribute(writer: Writer, { type, capacity, nested, value }: Found
   const kind = kindOf(type);
   const members = kind === 'template' ? decodeTemplate(value) : undefined;
   const length = members === undefined ? value.length : members.length * ATTRIBUTE_SIZE;
-  // The client does not check the buffers of nested attributes, and would write past their end.
+  // Check the buffer's size here. p11-kit's client does not check the buffers of nested attributes, and would
+  // write past their end.
   if (capacity > 0 && capacity < length) return omit('CKR_BUFFER_TOO_SMALL');
   writer.u8(1);
   writer.u32(length);

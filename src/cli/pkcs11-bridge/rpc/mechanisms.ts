@@ -15,12 +15,13 @@ type Parameters = Omit<Mechanism, 'type'>;
 const CKZ_DATA_SPECIFIED = 1;
 /**
  * The first protocol version in which a marker byte precedes a parameter, and nothing follows a mechanism
- * without one.
+ * that has no parameter.
  */
 const MARKS_PARAMETERS = 2;
 
 const invalid = (why?: string): CallError => new CallError('CKR_MECHANISM_PARAM_INVALID', why);
 
+/** Reads a CK_ULONG that must fit into 32 bits. */
 function readSmall(reader: Reader): number {
   const value = readNumber(reader);
   if (value >= 2 ** 32) throw invalid();
@@ -33,7 +34,10 @@ function readSmall(reader: Reader): number {
 const readCopy = (reader: Reader): Buffer => Buffer.from(readBytes(reader));
 const readIv = (reader: Reader): Parameters => ({ iv: readCopy(reader) });
 
-/** How to read the parameter of each scheme. p11-kit does not pass on the schemes that are `unsupported`. */
+/**
+ * How to read the parameter of each scheme (a family of mechanisms). `none` means that it has no parameter,
+ * and `unsupported` that p11-kit does not forward it.
+ */
 const readers: Record<Scheme, 'none' | 'unsupported' | ((reader: Reader) => Parameters)> = {
   'aes-generate': 'none',
   'secret-generate': 'none',
@@ -85,7 +89,7 @@ function readerOf(type: number): (typeof readers)[Scheme] {
   return digests.has(type) ? 'none' : 'unsupported';
 }
 
-/** The CKM numbers that applications can use. An old client removes more from the list. */
+/** The CKM numbers that applications can use. An old p11-kit client hides some of them. */
 export const offeredMechanisms: readonly number[] = [...mechanisms.keys(), ...digests.keys()].filter(
   (type) => readerOf(type) !== 'unsupported',
 );

@@ -8,7 +8,10 @@
  */
 import type { Readable, Writable } from 'node:stream';
 
-/** Version 2 would let C_DeriveKey return mechanism parameters, which no mechanism here has. */
+/**
+ * The newest protocol version that the bridge accepts. Version 2 would let C_DeriveKey return mechanism
+ * parameters, which no mechanism here has.
+ */
 const MAX_VERSION = 1;
 const HEADER_SIZE = 12;
 /**
@@ -21,8 +24,8 @@ const KEPT_SIZE = 128;
 const MAX_CALLS = 64;
 const MAX_PENDING = 4 * 1024 * 1024;
 /**
- * The remaining memory budget for requests above MAX_PENDING. All clients share it, because sending needs no
- * login.
+ * The remaining memory budget for requests above MAX_PENDING. All clients share it, because a client can send
+ * requests without logging in.
  */
 let freeForLarge = 256 * 1024 * 1024;
 
@@ -46,6 +49,7 @@ export function serveStream(
   let unwanted = 0;
   /** This client's part of `freeForLarge`. It is released when the request is answered. */
   let reserved = 0;
+  // Whether the current request fits the memory limits. It is undefined between requests.
   let isAdmitted: boolean | undefined;
 
   const admit = (size: number): boolean => {

@@ -39,7 +39,8 @@ export const number: Argument<number> & Returned<number> = {
 };
 
 /**
- * A CK_OBJECT_HANDLE is the HSM's own handle of 64 bits, so it is the same on every HSM and in every process.
+ * A CK_OBJECT_HANDLE, in hexadecimal. It is the cluster's own 64-bit handle, so it is the same on every HSM
+ * and in every process.
  */
 export const handle: Argument<string> & Returned<string> = {
   signature: 'u',
@@ -47,6 +48,7 @@ export const handle: Argument<string> & Returned<string> = {
   write: (writer, value) => writer.raw(Buffer.from(value, 'hex')),
 };
 
+/** A byte array that the application passes in. A null pointer is read as no bytes. */
 export const input: Argument<Buffer> = {
   signature: 'ay',
   read(reader) {
