@@ -65,7 +65,7 @@ function hostReadme({ title, seal, giveUp, unit }: MachineKind): string {
   const warning = hasSeal
     ? 'This folder contains the seal. Keep it in a safe, and never connect its disk\nto the server.'
     : 'This folder contains no keys and no data. The guide explains how to restore them.';
-  const markAsLost = giveUp === 'yes' ? '\n     On the server, run: lockholm machine give-up NAME' : '';
+  const markAsLost = giveUp === 'yes' ? '\n     On the server, run: lockholm machine mark-lost NAME' : '';
   return `Recovery folder of a Lockholm ${title}
 
 ${warning}
