@@ -1,9 +1,9 @@
 /**
  * Stores and reads KMS aliases.
  *
- * An alias is a row of the table `alias`, with the id `<account>/<region>/<alias name>`. Each alias also has
- * an index row in the table `alias-by-key`, `<account>/<region>/<key id>/<alias name>`, so that one scan
- * finds the aliases of a key.
+ * An alias is a row of the database table `alias`, with the id `<account>/<region>/<alias name>`. Each alias
+ * also has an index row in the table `alias-by-key`, `<account>/<region>/<key id>/<alias name>`, so that one
+ * scan finds the aliases of a key.
  */
 
 import type { AccountRegion, AliasName, KeyId } from '../../../base/ids.ts';
@@ -120,7 +120,7 @@ export class Aliases {
     const cached = await Promise.all(named.map(({ value }) => this.find(accountRegion, value.name)));
     const isOfKey = (alias: StoredAlias | undefined): alias is StoredAlias => alias?.value.target === key;
     if (cached.every(isOfKey)) return cached;
-    // The cache is older than the index if another node has just moved an alias here.
+    // Bypass the cache. It is older than the index if another node has just pointed an alias at this key.
     const refs = named.map(({ value }) => [aliasTable, aliasRowId(accountRegion, value.name)] as const);
     return (await this.#rows.getTogether(refs)).filter(isOfKey);
   }

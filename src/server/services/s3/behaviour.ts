@@ -3,10 +3,10 @@
  * Doing that in one place keeps an operation from forgetting a bucket policy, or the source of a copy.
  *
  * `resolve` finds the bucket, and builds the authorisation targets from the entry in operation-table.ts. A
- * target has an action, a resource, condition keys and the bucket policy. A copy gets a second target for its
- * source, and a batch is authorised object by object. `run` then calls the operation. If the object is
- * missing, only a caller who may list the bucket gets NoSuchKey, so that errors do not reveal which keys
- * exist.
+ * target is one permission check: an action, a resource, condition keys and the bucket policy. A copy gets a
+ * second target for its source, and a batch is authorised object by object. `run` then calls the operation.
+ * If the object is missing, only a caller who may list the bucket gets NoSuchKey, so that errors do not
+ * reveal which object keys exist.
  */
 
 import type { Caller, Operation, Target } from '../../../base/aws/call.ts';
@@ -56,7 +56,7 @@ export interface S3Input {
   readonly input: unknown;
 }
 
-/** An empty shape: S3 operations validate their own input while they decode it. */
+/** An empty input schema: S3 operations validate their own input while they decode it. */
 const anything: StructureShape = { type: 'structure', members: {}, required: [] };
 
 /**
@@ -79,12 +79,17 @@ export const toOperationRow = (row: S3Operation): OperationRow<{ readonly s3: S3
   bind: ({ s3 }) => behaviourOf(row, s3),
 });
 
+/** What `resolve` has looked up, and passes on to `run`. */
 interface Resolved {
   readonly s3: S3;
   readonly bucket: StoredBucket | undefined;
+  /** The source bucket, if the request is a copy. */
   readonly from: StoredBucket | undefined;
+  /** The encryption for the object that the request writes. */
   readonly choice?: S3Target['choice'];
+  /** The objects of a batch that the caller may not access, each with its error. */
   readonly refused?: ReadonlyMap<ObjectName, ServiceError>;
+  /** Tests whether the caller has a further permission. `mayFrom` does the same for the source of a copy. */
   readonly may: S3Target['may'];
   readonly mayFrom?: NonNullable<S3Target['mayFrom']>;
   /**
@@ -94,6 +99,7 @@ interface Resolved {
   readonly missing?: ServiceError | undefined;
 }
 
+/** Returns the pipeline's steps for one operation. `row` is its declaration, not a database row. */
 function behaviourOf(
   row: S3Operation,
   shared: S3,
@@ -109,6 +115,7 @@ function behaviourOf(
       const { bucket, key } = input;
       const resource = bucket === '' ? '*' : key === '' ? bucketArn(bucket) : objectArn(bucket, key);
       if (resource !== '*') call.record.resources.push(resource);
+      // S3 Control operations (`on: 'account'`) name their account in a header.
       const named = input.request.head.get(ACCOUNT_ID);
       if (row.on === 'account' && named !== call.account) throw accessDenied('Access Denied');
       if (row.on !== 'account')
@@ -167,6 +174,7 @@ function behaviourOf(
       const objects = row.objects?.(input.input);
       if (objects !== undefined) {
         const refused = await refusedObjects(row, objects, target, objectConditions, call as S3Call, s3);
+        // The objects were authorised individually, so the batch itself needs no permission.
         const allowed: Target = { ...target, needsNoPermission: true };
         return { resolved: { s3, bucket: found, from: undefined, refused, may }, targets: [allowed] };
       }
@@ -175,6 +183,7 @@ function behaviourOf(
         const missing = found && (await knownMissing(row, asked, found, call as S3Call, s3));
         const read: Target = missing ? { ...target, needsNoPermission: true } : target;
         const write = { bucket: found, key, conditions, tags: encryption && (row.tags?.(input.input) ?? {}) };
+        // The extra permissions for headers that only migrations and retrievals from the backup send.
         const stated = statedTargets(input.request.head, target, write, call, s3);
         return {
           resolved: { s3, bucket: found, from: undefined, choice, may, missing },

@@ -28,6 +28,9 @@ const GONE = ['NoSuchVersion', 'MethodNotAllowed'];
 const versionOf = ({ version, generation, firstGeneration = generation }: ObjectRow): string =>
   version ?? `${NULL_VERSION}-${firstGeneration}`;
 
+/**
+ * Returns which kind of key protects the object: a KMS key, the customer's key (SSE-C) or S3's own (SSE-S3).
+ */
 function protectionOf({ wrap }: ObjectRow): Protection {
   if (wrap.by === 'kms') return { by: 'kms', keyArn: wrap.keyArn, materialId: wrap.materialId };
   return { by: wrap.by === 'customer' ? 'customer' : 'service' };

@@ -12,7 +12,10 @@ export const badRequest = error(400, 'BadRequest');
 export const badDigest = error(400, 'BadDigest');
 export const invalidDigest = error(400, 'InvalidDigest');
 export const invalidBucketState = error(409, 'InvalidBucketState');
-/** This error and the next two reject a migration's write. See model/migration/copy-marks.ts. */
+/**
+ * This error and the next two are Lockholm's own. They reject a write of `lockholm migrate` that would copy a
+ * version twice, overwrite a local change, or follow the end of the migration.
+ */
 export const sourceVersionExists = (key: string): RestXmlError =>
   error(409, 'SourceVersionExists')(
     'This version was copied already, or does not follow the last one that was.',

@@ -27,6 +27,7 @@ import { S3Protocol } from './requests/protocol.ts';
 import { bucketResource } from './resources.ts';
 import { content, startS3 } from './start.ts';
 
+/** Requests signed for a placeholder Region, such as `auto`, count as signed for the default Region. */
 const regionNames = new Map(PLACEHOLDER_REGIONS.map((name) => [name, HOME_REGION]));
 
 const operatorOperations = ({ bucketMaintenance }: Awaited<ReturnType<typeof startS3>>) => [
@@ -62,7 +63,9 @@ export const s3Service = defineService({
   ],
   resources: [bucketResource],
   operations: operationTable.map(toOperationRow),
+  // For the custody report: which actions read data, and which give control of a resource.
   effects,
+  // These operations free space or restrict access, so they may slightly exceed the account's storage limit.
   atLimit: {
     DeleteObject: 'overdraft',
     DeleteObjects: 'overdraft',
@@ -72,14 +75,17 @@ export const s3Service = defineService({
     PutBucketLifecycleConfiguration: 'overdraft',
     PutObjectLegalHold: 'overdraft',
   },
+  // The operations that the web console may call.
   inConsole: [
     ...operationTable.filter(({ on, body }) => on !== 'object' && body !== 'form').map(({ name }) => name),
     ...['GetObjectAttributes', 'GetObjectTagging', 'HeadObject', 'UpdateObjectEncryption'],
     ...['GetObject', 'PutObject'],
     ...['CreateMultipartUpload', 'UploadPart', 'CompleteMultipartUpload', 'AbortMultipartUpload'],
   ],
+  // Gives the backup and the integrity checks access to the stored content of objects.
   content,
   init: async () => (await import('./init.ts')).sections,
+  // The warnings that the operator sees in the server's status.
   problems: s3Problems,
   jobs: ({ s3 }) => copyMarkJobs(s3.rows),
   operatorOperations,

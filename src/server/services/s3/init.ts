@@ -1,6 +1,7 @@
 /**
- * The `buckets` section of an init file, which declares buckets and their initial objects. The section is
- * applied through ordinary S3 operations, and applying it again is safe.
+ * The `buckets` section of an init file, which lists the resources that a server creates when it starts. This
+ * section declares buckets and their initial objects. The section is applied through ordinary S3 operations,
+ * and applying it again is safe.
  */
 
 import { statSync } from 'node:fs';
@@ -91,6 +92,7 @@ async function applyBucket(wanted: InitBucket, calls: InitCalls): Promise<void> 
   // If another account owns the bucket name, try to create the bucket anyway, because that gives the clearer
   // error.
   if ((await ignoreErrors(['NoSuchBucket', 'AccessDenied'], send(calls, 'HEAD', place))) === undefined) {
+    // S3 takes no location constraint for us-east-1.
     const isFirst = calls.region === 'us-east-1';
     const where = writeXml('CreateBucketConfiguration', { LocationConstraint: calls.region });
     await send(calls, 'PUT', place, isFirst ? undefined : Buffer.from(where));
@@ -164,8 +166,8 @@ async function applyObject(
 }
 
 /**
- * Calls the S3 operation that the method and target select. The call fails if the bucket belongs to another
- * account, regardless of the bucket policy.
+ * Calls the S3 operation that the HTTP method and `target` (a path and query) select. The call fails if the
+ * bucket belongs to another account, regardless of the bucket policy.
  */
 async function send(
   calls: InitCalls,

@@ -27,7 +27,7 @@ export interface OpenContent {
   readonly store: ContentStore;
   /** Monitors the external bucket, if one is used. */
   readonly bucketMaintenance?: BucketMaintenance;
-  /** Starts to remove the content that no row refers to. */
+  /** Starts to remove the content that no database row refers to. */
   startCleanup(reclaimer: StorageReclaimer, partFilesOf: SweepParts['partFilesOf']): void;
 }
 
@@ -58,7 +58,8 @@ async function openFolder(
   const files = await ObjectFiles.open(folder, unremoved, backup.mayRemove);
   const lastStop = await takeCleanStop(folder);
   /**
-   * Returns what to write to the `clean-stop` file at shutdown, or undefined if the next start must sweep.
+   * Returns what to write to the `clean-stop` file at shutdown. Undefined means that no such file is written,
+   * so the next startup must *sweep* the folder, that is, scan it for files that belong to no object.
    */
   let recordOfStop = (): PackGarbage | undefined => lastStop;
   closing.defer(async () => {
@@ -67,11 +68,13 @@ async function openFolder(
     // Ignore a failure, such as a full disk. The next start then sweeps the folder.
     if (record !== undefined) await recordCleanStop(folder, record).catch(() => undefined);
   });
+  // Packs are the files that small objects share.
   const packs = closing.adopt(await Packs.open(join(folder, 'packs')), (open) => open.close());
   return {
     store: folderStore(files, packs, threads),
     startCleanup(reclaimer, partFilesOf) {
       const parts = { rows, deletionGuard, reclaimer, files, packs, partFilesOf, scratch: folder };
+      // Block all deletions if the folder does not seem to belong to this database.
       deletionGuard.suspect(missingFirstFiles(parts));
       deletionGuard.suspect(foreignContent(parts, folder));
       reclaimer.runInBackground(async () => {

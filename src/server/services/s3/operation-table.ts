@@ -1,4 +1,4 @@
-/** The implemented S3 operations. Every other request fails with NotImplemented. */
+/** The implemented S3 operations. A request for any other operation fails with NotImplemented. */
 
 import type { S3Operation } from './operation.ts';
 import { abortMultipartUpload } from './operations/abort-multipart-upload.ts';

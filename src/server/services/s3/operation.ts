@@ -31,10 +31,14 @@ export interface S3Answer {
 export interface S3Operation<Input = unknown> {
   readonly name: string;
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
+  /** What the request addresses. `account` is for the S3 Control API. */
   readonly on: 'service' | 'account' | 'bucket' | 'object';
   /** The query parameter that selects the operation, and its value if that matters. */
   readonly marker?: readonly [name: string, value?: string];
-  /** A second required parameter. Such an entry must precede the entry that has the same marker alone. */
+  /**
+   * A second required parameter. In the operation table, such an operation must precede the operation that
+   * has only the same `marker`.
+   */
   readonly requires?: string;
   /** Set if the operation is selected by the presence of `x-amz-copy-source`. */
   readonly copies?: true;
@@ -52,6 +56,7 @@ export interface S3Operation<Input = unknown> {
   readonly headers?: SupportedHeaders;
   /** The supported query parameters. */
   readonly query?: readonly string[];
+  /** The kind of request body: a buffered document, streamed object content, or an HTML form upload. */
   readonly body?: 'document' | 'object' | 'form';
   /** The size limit in bytes of a document that is read with `parseLongXml`. */
   readonly bodyLimit?: number;
@@ -60,18 +65,21 @@ export interface S3Operation<Input = unknown> {
    * (S3 API reference, "CopyObject").
    */
   readonly isLong?: true;
-  /** See `Operation.runsOnce`. */
+  /** Set if the pipeline must not run the operation again after a commit conflict. */
   readonly runsOnce?: true;
   decode(request: S3Request): Input | Promise<Input>;
   /** The source of a copy, which the caller needs permission to read. */
   source?(input: Input): CopySource;
   /** The objects of a batch operation. Each is authorised separately, instead of the bucket. */
   objects?(input: Input): readonly ObjectName[];
-  /** The lock that the request sets. */
+  /** The Object Lock settings that the request sets. */
   lock?(input: Input): ObjectLock | undefined;
   /** The values of `s3:LocationConstraint`. */
   location?(input: Input, call: S3Call): ConditionValues;
-  /** The requested encryption, if the request creates an object or an upload. See `S3Target.choice`. */
+  /**
+   * The requested encryption, if the request creates an object or an upload. It is combined with the bucket's
+   * default, and passed to `run` as `target.choice`.
+   */
   asked?(input: Input): RequestedEncryption | undefined;
   /** The encryption requested in the body, expressed as the equivalent upload headers. */
   encryption?(input: Input): Readonly<Record<string, string>>;
@@ -90,8 +98,8 @@ export interface S3Operation<Input = unknown> {
 }
 
 /**
- * Defines an operation, and erases its input type so that it fits the table. The default action is
- * `s3:<name>`.
+ * Defines an operation, and erases its input type so that it fits the table of all operations. The default
+ * action is `s3:<name>`.
  */
 export function operation<Input>(name: string, row: Omit<S3Operation<Input>, 'name'>): S3Operation;
 export function operation<Input>(

@@ -1,6 +1,6 @@
 /**
- * The health problems that S3 reports: a full disk, and a failing or disputed external bucket for object
- * content.
+ * The health problems that S3 reports: a full disk, and an external bucket for object content that is
+ * failing, or that a clone of this server has also used ("disputed").
  */
 
 import type { Problems } from '../../platform/service/problems.ts';

@@ -1,7 +1,8 @@
 /**
  * Adds new S3 keys after a rotation of the seal, which protects the server's keys at rest. Each account gets
- * a new S3 root key, and each bucket gets a new bucket key. New data then no longer depends on keys that may
- * have been compromised before the rotation.
+ * a new S3 root key, which wraps its SSE-S3 data keys. Each bucket gets a new bucket key, which encrypts the
+ * metadata of its objects. New data then no longer depends on keys that may have been compromised before the
+ * rotation.
  */
 
 import type { Renewer } from '../../platform/database/table.ts';
@@ -27,6 +28,7 @@ export const rootRenewer: Renewer<S3Root, Started> = {
 export const bucketKeyRenewer: Renewer<BucketRow, Started> = {
   async renew(bucket, { sealGeneration }, { s3, roots }) {
     const { account, laterKeys = [] } = bucket.value;
+    // `laterKeys` has the keys from earlier renewals. Skip a bucket that already has one for this rotation.
     if (laterKeys.at(-1)?.sealGeneration === sealGeneration) return;
     // Renew the root key first, in case its own renewal has failed. The new bucket key must not be wrapped
     // under the old root key.

@@ -1,6 +1,6 @@
 /**
  * Registers buckets as a resource type, so that features that work across services, such as the tagging API
- * and legal orders, can find, list and tag them.
+ * and the disclosure of data under a legal order, can find, list and tag them.
  */
 
 import { HttpHead } from '../../../base/net/http-head.ts';
@@ -58,8 +58,8 @@ export const bucketResource: ResourceType<BucketRow> = {
     untag: (name, remove) => tagRequest(name, { put: {}, remove }),
   },
   policy: { of: ({ policy }) => policy },
-  // Each object has its own key, so the custody report reads the objects
-  // (server/custody/collect/copies/objects.ts).
+  // A bucket has no single KMS key, because each object has its own. The custody report examines the objects
+  // instead (server/custody/collect/copies/objects.ts).
   encryptedUnder: 'none',
   disclosure: bucketDisclosure,
 };

@@ -50,8 +50,8 @@ export function restoredReads(shared: S3, access: RestoredAccess): (head: HttpHe
 }
 
 /**
- * Returns, as JSON, the headers with which to write the version to the live server. Rejects if the version
- * cannot be decrypted.
+ * Returns, as JSON, the headers with which to write the version to the live server. They state its encryption
+ * context, and its *history*: the keys that have protected it. Rejects if the version cannot be decrypted.
  */
 function describeHistory(
   { key, query }: S3Request,
@@ -71,7 +71,8 @@ function describeHistory(
         wrap: { keyArn: wrap.keyArn, dataKey: wrap.dataKey, ...(wrap.of && { of: wrap.of }) },
       }),
     };
-    // S3 adds the ARN itself, and it differs in another bucket.
+    // Drop the ARN from the encryption context. The live server adds it again, and it differs in another
+    // bucket.
     const { [CONTEXT_KEY]: _, ...context } = head.context ?? {};
     const hasContext = wrap.by === 'kms' && Object.keys(context).length > 0;
     return {

@@ -79,9 +79,11 @@ export async function startS3(platform: Platform) {
       }),
   });
   const keys = new ObjectKeys(roots, platform.dataKeys.through(translateKmsErrors));
+  // Drop the cached metadata keys of buckets when any bucket is deleted.
   platform.feed.watch(bucketTable, (changes) => hasDeletion(changes) && keys.releaseAll());
   const partsOf = async (content: NamedContent) => {
-    // Since the row was read, its bucket may have been deleted, and even created again with another key.
+    // Try the key of each bucket that has had this name. Since the object's database row was read, its bucket
+    // may have been deleted, and even created again with another key.
     for (const bucket of [
       await getBucket(rows, content.bucket),
       ...reclaimer.deletedBuckets(content.bucket),
@@ -96,6 +98,8 @@ export async function startS3(platform: Platform) {
     throw new Error('no bucket key opens the part list');
   };
   startCleanup(reclaimer, async (content) => (await partsOf(content)).map(({ generation }) => generation));
+  // Timers may delete data only if the clock is trusted, and the database is known not to be behind its
+  // backup.
   const mayDestroy = async (now: number) => (await guard.mayDestroy(now)) && isCompared();
   platform.whileLeading(() =>
     startUploadExpiry({
@@ -182,6 +186,7 @@ export async function startS3(platform: Platform) {
   const anonymousRequests = () => live.current.anonymousRequests;
   const home = regions[0] ?? HOME_REGION;
   const takesSignatureV2 = live.current.s3OldSignatures === 'on';
+  // The options for S3's HTTP protocol.
   const place = {
     home,
     names,
@@ -194,6 +199,9 @@ export async function startS3(platform: Platform) {
   return { s3, roots, place, failedReads, partsOf, bucketMaintenance };
 }
 
+/**
+ * Lets the rest of the server list the part files of multipart objects, and free the content of deleted rows.
+ */
 export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {
   async listedFiles(table, { id, value }, { partsOf }) {
     const bucket = id.slice(0, id.indexOf('/'));
@@ -202,7 +210,8 @@ export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {
     return parts.map(contentFile);
   },
   free(table, deleted, { s3 }) {
-    // The part files of these objects are left for the sweep at the next start.
+    // The part files of these objects are left for the server's next startup, which removes unreferenced
+    // files.
     if (deleted.length > 0) s3.content.leaveToSweep();
     if (table.name === partTable.name) return;
     s3.reclaimer.reclaim((deleted as readonly StoredVersion[]).filter(isObject).map(({ value }) => value));

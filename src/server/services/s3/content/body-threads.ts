@@ -17,14 +17,14 @@ import type { BodyDigests } from './digests.ts';
 import { FileSink } from './file-bytes.ts';
 
 /**
- * A body is passed to its thread through slots in shared memory: one is filled while the thread reads the
- * other. The slots are large because each request wakes both threads.
+ * A body is passed to its thread through slots (buffers) in shared memory: one slot is filled while the
+ * thread reads the other. The slots are large because each request wakes both threads.
  */
 const SLOTS = 2;
 const SLOT_SIZE = 512 * 1024;
 /** The maximum number of slots that one thread has pending. One account may use half of them. */
 const WRITES_AT_ONCE = 16 * SLOTS;
-/** Each thread takes several MiB of memory. */
+/** The maximum number of threads. Each thread takes several MiB of memory. */
 const THREADS_MAX = 8;
 /** Bodies of at least this many bytes are written on a worker thread. */
 const LARGE = 2 ** 20;
@@ -55,6 +55,7 @@ export interface BodyReply {
   /** The number that was sent with the request. */
   readonly call: number;
   readonly digests?: BodyDigests;
+  /** The checksum of the whole ciphertext, in the reply to `finish`. */
   readonly gmac?: string;
   /** The next encrypted bytes, if the body's destination is a sink on the calling thread. */
   readonly sealed?: ArrayBuffer[];
@@ -96,7 +97,9 @@ export class BodyThreads {
   }
 }
 
+/** One worker thread, with its pending requests and its pool of shared memory. */
 class BodyThread {
+  /** Limits the pending slots, and shares them fairly between callers. */
   readonly writes = new FairQueue(WRITES_AT_ONCE, { slots: WRITES_AT_ONCE / 2 });
   readonly #worker: Worker;
   readonly #calls = new PendingCalls<BodyReply>();
@@ -156,6 +159,7 @@ class BodyThread {
   }
 }
 
+/** Writes one body by passing its plaintext to a worker thread. */
 class ThreadBodyWriter implements BodyWriter {
   readonly #thread: BodyThread;
   readonly #id: number;

@@ -9,6 +9,7 @@ import type { BodyReply, BodyRequest, NewBody } from './body-threads.ts';
 import { type BodyWriter, createBodyWriter } from './body-writer.ts';
 import { FileSink } from './file-bytes.ts';
 
+/** The state of one body that this thread is writing. */
 interface Body {
   readonly memory: Buffer;
   readonly writer: BodyWriter;

@@ -17,9 +17,13 @@ export interface BodyWriter {
   write(piece: Buffer): Promise<void> | undefined;
   /** Returns the digests of the plaintext. It can be called only once, after the last `write`. */
   digests(): BodyDigests | Promise<BodyDigests>;
-  /** See `SealedFile.finish`. */
+  /**
+   * Appends the encrypted manifest (the object's size and digests), and makes the output durable. For an
+   * object that is small enough to share a file with others, it writes nothing and returns the whole
+   * ciphertext.
+   */
   finish(sealedManifest: Uint8Array): Promise<Buffer | undefined>;
-  /** See `SealedFile.gmac`. */
+  /** Returns the checksum of the ciphertext. It can be called only once, after `finish`. */
   gmac(): string;
   /** Removes what was written. */
   abort(): Promise<void>;

@@ -1,7 +1,7 @@
 /**
- * The `clean-stop` file, which records that the server shut down without leaving orphaned object files. If it
- * exists, the next start skips the sweep for such files (docs/internals/formats/stored-object.md, "Writing
- * and deleting").
+ * The `clean-stop` file, which records that the server shut down without leaving orphans, which are object
+ * files that no database row refers to. If it exists, the server's next startup skips the scan for orphans
+ * (docs/internals/formats/stored-object.md, "Writing and deleting").
  */
 
 import { rm } from 'node:fs/promises';
@@ -9,12 +9,13 @@ import { join } from 'node:path';
 import { readFileIfExists, replaceFileDurably, syncFolder } from '../../../../base/files/durable-file.ts';
 
 /**
- * The counters that trigger the compaction of packs (packs.ts). They affect only when a compaction starts.
+ * The counters that trigger the compaction of packs, the files that small objects share. The `clean-stop`
+ * file preserves them across a restart. Wrong values change only the time at which a compaction starts.
  */
 export interface PackGarbage {
   /** Unreferenced bytes in packs. */
   readonly garbage: number;
-  /** A compaction begins at this much garbage. */
+  /** A compaction begins when `garbage` reaches this number of bytes. */
   readonly threshold: number;
 }
 

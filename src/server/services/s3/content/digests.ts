@@ -13,7 +13,7 @@ export {
 
 export const isAlgorithm = (name: string | undefined): name is Algorithm =>
   (algorithms as readonly (string | undefined)[]).includes(name);
-/** The checksum that S3 computes for an object that is uploaded without one. */
+/** The checksum that S3 computes for an object that is uploaded without a checksum. */
 export const DEFAULT_ALGORITHM: Algorithm = 'crc64nvme';
 
 /** The size of each checksum in bytes. */

@@ -7,9 +7,15 @@ import { type FreeSpace, spaceForContent } from '../../../../base/files/disk-spa
 import type { Reservation } from '../../../platform/api/ledger.ts';
 
 const MIB = 1024 * 1024;
-/** The most that an upload buffers in memory, in SealedFile and in the shared memory of its worker thread. */
+/**
+ * The most bytes that an upload keeps in memory, in the buffers for its encryption and in the shared memory
+ * of its worker thread.
+ */
 const BUFFERED_MAX = 4 * MIB;
-/** The estimated disk space of an upload besides its body: its row, its audit event, and block padding. */
+/**
+ * The estimated disk space of an upload besides its body: its database row, its audit event, and block
+ * padding.
+ */
 const OVERHEAD = 16 * 1024;
 const MEASURE_EVERY_MS = 250;
 /** The maximum time that an upload waits for deleted objects, or a refused upload, to free their space. */
@@ -22,7 +28,9 @@ const RECLAIM_WAIT_MS = 2_000;
 export class DiskReserve {
   readonly #measure: () => FreeSpace;
   readonly #reclaim: (shortfall: number) => Promise<void>;
+  /** The estimated number of bytes that uploads may still use. */
   #bytes = 0;
+  /** The estimated number of files that uploads may still create. */
   #files = 0;
   #measureAt = 0;
   /** Bytes of uploads in progress that a measurement may miss, because they may still be in memory. */
@@ -113,8 +121,8 @@ export class DiskReserve {
 }
 
 /**
- * Returns the reserve for a server with an external content bucket. Only rows and audit events then need the
- * disk.
+ * Returns the reserve for a server with an external content bucket. An upload then needs local disk space
+ * only for its database row and its audit event.
  */
 export const forRowsOnly = (disk: DiskReserve): Pick<DiskReserve, 'problem' | 'reserve'> => ({
   get problem() {

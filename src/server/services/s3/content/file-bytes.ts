@@ -42,7 +42,7 @@ export function readSmallFile(path: string, start: number, maxBytes: number): Bu
   }
 }
 
-/** A sealed object that has a file of its own. */
+/** Returns the reader for a sealed object that has a file of its own. */
 export const inFile = (path: string): SealedBytes => ({
   readSmall: (maxBytes) => readSmallFile(path, 0, maxBytes),
   async readInto(buffer) {
@@ -69,12 +69,14 @@ export const inFile = (path: string): SealedBytes => ({
   },
 });
 
-/** A sealed object in the pack at `path`. */
+/**
+ * Returns the reader for a sealed object in the pack at `path`. `generation` is its unique name, for errors.
+ */
 export function inPack(path: string, { at, size }: PackLocation, generation: string): SealedBytes {
   const readSmall = (maxBytes: number): Buffer => {
     const whole = readSmallFile(path, at, size);
-    // All zeros means a hole in the file: compaction has freed this range, but an outdated row still refers
-    // to it.
+    // All zeros means a hole in the file: compaction has freed this range, but an outdated database row still
+    // refers to it.
     if (whole.every((byte) => byte === 0)) throw missing(Buffer.from(generation, 'hex'));
     return whole.subarray(0, maxBytes);
   };

@@ -1,7 +1,8 @@
 /**
  * Manages the files of object content, which are `objects/<first two digits>/<generation>` in the data
  * folder. A generation is a random name that is never reused. A file has no effect until a database row
- * refers to it.
+ * refers to it. A file without a row is an *orphan*. If there may be orphans, the next server startup
+ * *sweeps* the folder: it compares the files with the database, and deletes the orphans.
  */
 
 import { type FileHandle, mkdir, open, readdir, unlink } from 'node:fs/promises';
@@ -15,8 +16,8 @@ import type { BackupView } from '../../../platform/service/platform.ts';
 import { GENERATION_SIZE } from '../envelope/binding.ts';
 
 /**
- * The number of subfolders. It equals the number of partitions in the sweep's temporary file, so that the
- * sweep (model/storage/sweep.ts) can compare one subfolder at a time.
+ * The number of subfolders (shards). It equals the number of partitions in the sweep's temporary file, so
+ * that the sweep (model/storage/sweep.ts) can compare one subfolder at a time.
  */
 const SHARDS = PARTITIONS;
 const FOLDER_MODE = 0o700;
@@ -52,6 +53,7 @@ export class ObjectFiles {
   #removing = 0;
   #hasLeftovers = false;
   #onUpload: ((name: string) => void) | undefined;
+  /** A counter of the names given out, which selects the subfolder. It starts at a random value. */
   #named = randomBelow(SHARDS * NAMES_PER_SHARD);
 
   private constructor(folder: string, failed: (error: unknown) => void, mayRemove: BackupView['mayRemove']) {
@@ -60,7 +62,10 @@ export class ObjectFiles {
     this.#mayRemove = mayRemove;
   }
 
-  /** Creates any missing folders. `failed` is called when a file cannot be removed. */
+  /**
+   * Creates any missing folders. `failed` is called when a file cannot be removed. `mayRemove` waits until
+   * the backup no longer needs the unused files, and returns false if they must stay.
+   */
   static async open(
     folder: string,
     failed: (error: unknown) => void,

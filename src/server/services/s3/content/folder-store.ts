@@ -7,9 +7,10 @@ import { rewriteFile, rewriteRange } from './rewrite.ts';
 import type { ContentStore } from './store.ts';
 
 /**
- * Returns the ContentStore for the local data folder. Small objects are appended to packs, and others get
- * their own files. This store needs no rows to track unused content: after an unclean shutdown, the next
- * start sweeps the folder for files that belong to no object.
+ * Returns the ContentStore for the local data folder. Small objects are appended to shared files (packs), and
+ * other objects get their own file, which is named after their unique content id (generation). Unused content
+ * is not tracked in the database. Instead, after an unclean shutdown, the server's next startup scans the
+ * folder for files that belong to no object.
  */
 export const folderStore = (files: ObjectFiles, packs: Packs, threads: BodyThreads): ContentStore => ({
   packs,
@@ -26,6 +27,7 @@ export const folderStore = (files: ObjectFiles, packs: Packs, threads: BodyThrea
         if (!existsSync(files.path(generation))) files.confirm(generation);
       },
       async finish(sealedManifest) {
+        // `small` is the whole ciphertext if the object belongs in a pack. No file was created in that case.
         const small = await writer.finish(sealedManifest);
         if (small === undefined) await files.sync(generation);
         else files.confirm(generation);

@@ -1,4 +1,7 @@
-/** Appends encrypted small objects to one pack file, and makes them durable in batches. See packs.ts. */
+/**
+ * Appends encrypted small objects to one pack, a file that many small objects share, and makes them durable
+ * in batches.
+ */
 import { constants } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -14,6 +17,7 @@ import {
 const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | syncsOnWrite;
 const MODE = 0o600;
 
+/** Returns an empty batch: the objects for one disk write, and the promise that they are durable. */
 function newBatch() {
   const parts: Buffer[] = [];
   const durable = Promise.withResolvers<void>();
@@ -103,7 +107,7 @@ export class PackWriter {
       if (this.#written === 0) await rm(this.#path, { force: true });
       else await this.#file?.truncate(this.#written);
     } catch {
-      // No row refers to these bytes, so they are reclaimed later.
+      // No database row refers to these bytes, so they are reclaimed later.
     }
   }
 }

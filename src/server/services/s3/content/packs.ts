@@ -19,11 +19,13 @@ export const PACK_BYTES = 32 * 1024 * 1024;
 /** The approximate number of bytes that compaction copies at a time. */
 const PART_BYTES = 1024 * 1024;
 const NAME = /^[0-9a-f]{32}$/;
+/** The suffix of the temporary copy that a compaction writes. */
 const NEW = '.new';
 const FOLDER_MODE = 0o700;
 /** The unit of `blocks` in stat(2), in bytes. */
 const STAT_BLOCK_SIZE = 512;
 
+/** An object that was appended to a pack. */
 export interface Packed {
   readonly place: PackLocation;
   /** A row may refer to the location once this resolves. */
@@ -34,7 +36,7 @@ export interface Packed {
 export class Packs {
   readonly #folder: string;
   #writer: PackWriter | undefined;
-  /** For each pack, the number of calls that may still commit a row that refers to it. */
+  /** For each pack, the number of API calls that may still commit a database row that refers to the pack. */
   readonly #pending = new Map<string, number>();
   /** The paths of the copies that compaction is writing. */
   readonly #copying = new Set<string>();
@@ -148,6 +150,7 @@ export class Packs {
   }
 }
 
+/** A byte range of a pack. It is unrelated to the parts of a multipart upload. */
 type Part = Pick<PackLocation, 'at' | 'size'>;
 
 /** Merges adjacent locations into parts of up to about PART_BYTES. */
@@ -182,7 +185,7 @@ async function copyParts(from: string, to: string, parts: readonly Part[], size:
 
 async function copyPart(source: FileHandle, target: FileHandle, { at, size }: Part): Promise<void> {
   const { buffer, bytesRead } = await source.read(Buffer.allocUnsafe(size), 0, size, at);
-  // The operator may be in the middle of restoring the pack.
+  // Refuse to compact a truncated pack. The operator may be in the middle of restoring it.
   if (bytesRead < size) throw new Error('a pack ends before the objects that are in it');
   await writeWhole(target, buffer, at);
 }

@@ -28,8 +28,8 @@ export async function rewriteFile(path: string): Promise<Sink> {
 }
 
 /**
- * Returns a sink that overwrites a pack from offset `at` when it finishes. A missing pack is created as a
- * sparse file.
+ * Returns a sink that overwrites a pack (a file that small objects share) from offset `at` when it finishes.
+ * A missing pack is created as a sparse file.
  */
 export function rewriteRange(path: string, at: number): Sink {
   const chunks: Buffer[] = [];

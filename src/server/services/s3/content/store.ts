@@ -10,7 +10,8 @@ import type { BodyWriter, BodyWriterOptions } from './body-writer.ts';
 import type { Packed, Packs } from './packs.ts';
 
 /**
- * The location of content: its generation (a unique random name), and its place in a pack if it is in one.
+ * The location of content: its generation (a unique random name), and, for a small object, its place in a
+ * pack, which is a file that many small objects share.
  */
 interface ContentName {
   readonly generation: string;
@@ -25,13 +26,13 @@ export interface ContentWriter extends Omit<BodyWriter, 'finish'> {
 /**
  * Stores immutable content. Content is written once under a new name, and has no effect until a database row
  * refers to it.
- * - The commit that first refers to content MUST include the change from `adopt`, and be followed by
- *   `confirm`.
+ * - The database commit that first refers to content MUST include the row changes from `adopt`, and be
+ *   followed by `confirm`.
  * - The commit that removes the reference MUST include the change from `release`, and be followed by
  *   `remove`.
  */
 export interface ContentStore {
-  /** The files that small objects share. Undefined for a bucket. */
+  /** The files that small objects share. Undefined for an external bucket. */
   readonly packs: Packs | undefined;
   /** Returns a new, unpredictable generation. */
   newName(): string;
@@ -49,17 +50,20 @@ export interface ContentStore {
    */
   readonly list: ((prefix: string) => AsyncIterable<{ generation: string; size: number }>) | undefined;
   /**
-   * Whether content outside packs is known to be missing. A store that would need a request for that returns
-   * false.
+   * Whether content outside packs is known to be missing. An external bucket always returns false, because
+   * finding out would need a network request.
    */
   isMissing(generation: string): boolean;
   /** Returns the change that protects new content from garbage collection. */
   adopt(generation: string): RowsChange | Promise<RowsChange>;
-  /** Reports that a row refers to new content. Without that, a folder is swept at the next start. */
+  /**
+   * Reports that a row refers to new content. Without this call, the server's next startup scans the data
+   * folder for unreferenced files.
+   */
   confirm(generation: string): void;
   /**
-   * Reports that content may have lost its row without a call to `remove`, so that the next start sweeps the
-   * folder.
+   * Reports that content may have lost its row without a call to `remove`, so that the next startup scans the
+   * data folder for unreferenced files.
    */
   leaveToSweep(): void;
   /** Returns the change that makes content eligible for garbage collection. */

@@ -4,8 +4,9 @@ import type { PackLocation } from '../envelope/pack-location.ts';
 export const BLOCK = 4096;
 
 /**
- * A bitmap of the disk blocks that live objects use in one pack (a file that small objects share). Compaction
- * keeps only these blocks. The bitmap of a full pack takes 1 KiB, regardless of the number of objects.
+ * A bitmap of the disk blocks that undeleted objects use in one pack (a file that small objects share).
+ * Compaction keeps only these blocks. The bitmap of a full pack takes 1 KiB, regardless of the number of
+ * objects.
  */
 export class UsedBlocks {
   /** The total size of the objects. An object that is added twice counts twice. */

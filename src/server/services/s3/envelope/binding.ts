@@ -1,16 +1,20 @@
 /**
- * The identity of a stored object. It is the associated data (AAD) of the object's encryption, so that a
- * ciphertext cannot be passed off as another object's (docs/internals/formats/stored-object.md, "Binding").
+ * The identity of a stored object, called its binding. It is the associated data (AAD) of the object's
+ * encryption, so that a ciphertext cannot be passed off as another object's
+ * (docs/internals/formats/stored-object.md, "Binding").
  */
 
 export interface ObjectBinding {
   readonly bucket: string;
   readonly key: string;
-  /** Always the string `null`. The generation distinguishes the versions of an object. */
+  /**
+   * Always the string `null`, whatever the S3 version id is. The field `generation` distinguishes the
+   * versions of an object.
+   */
   readonly version: string;
   /**
    * The content's unique id: 16 bytes, 15 of them random. Each write gets a new one, which the object's
-   * authenticated row records.
+   * database row records.
    */
   readonly generation: Uint8Array;
 }

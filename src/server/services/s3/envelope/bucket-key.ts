@@ -2,7 +2,7 @@
  * The bucket key, which encrypts the metadata of a bucket's objects (`ObjectMetadata`). Listings and
  * HeadObject must return this metadata without access to the object's own key
  * (docs/internals/formats/stored-object.md, "Head"). The bucket key is stored wrapped under the account's S3
- * root key.
+ * root key, the key at the top of SSE-S3. It is unrelated to AWS's "S3 Bucket Keys" option.
  *
  * Each rotation of the server's seal adds a key to the bucket. The keys are numbered from 0, and the newest
  * encrypts all new metadata. Ciphertext under any key other than 0 begins with MARKER and the key's number.
@@ -16,13 +16,14 @@ import type { ChecksumKind } from './manifest.ts';
 import { altered } from './object-errors.ts';
 import { ObjectKey } from './object-key.ts';
 
+/** The key derivation labels for an object's metadata, and for the part list of a multipart object. */
 const HEAD = 'lockholm/object-head/1';
 const PARTS = 'lockholm/object-parts/1';
 /** Ciphertext under key 0 has no prefix. The probability that it begins with these 96 bits is negligible. */
 const MARKER = Buffer.from('LHBUCKETKEY1');
 const PREFIX_SIZE = MARKER.length + 4;
 
-/** The metadata of an object, which is stored encrypted in the object's row. */
+/** The metadata of an object, which is stored encrypted in the object's database row. */
 export interface ObjectMetadata {
   /** The algorithm and type of the object's checksum. Absent if it has none. */
   readonly checksum?: ChecksumKind;
@@ -59,7 +60,10 @@ export class BucketKey {
     return hasPrefix ? sealed.readUInt32BE(MARKER.length) : 0;
   }
 
-  /** Encrypts metadata. The nonce is fixed, so a generation MUST NOT be used for two different plaintexts. */
+  /**
+   * Encrypts metadata. The nonce is fixed, and the key is derived from the content's unique id
+   * (`binding.generation`). That id therefore MUST NOT be used for two different plaintexts.
+   */
   sealMetadata(binding: ObjectBinding, head: ObjectMetadata): Buffer {
     const key = derive(assertDefined(this.#keys.at(-1), 'bucket key'), HEAD, binding.generation);
     const sealed = seal(key, encodeObjectBinding(binding), Buffer.from(canonicalJson(head)));

@@ -13,7 +13,7 @@ const SMALL = 8 * 1024;
 
 /**
  * Encrypts one stream. Nonces count from zero, so the key MUST NOT be used for another stream. Its methods
- * return the next sealed bytes as new buffers, which the caller owns.
+ * return the next encrypted ("sealed") bytes as new buffers, which the caller owns.
  */
 export class ChunkSealer {
   readonly #key: Uint8Array;

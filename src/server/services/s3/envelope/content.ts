@@ -13,6 +13,7 @@ export const NO_DATA: Range = { start: 0, end: 0 };
 
 /** An opened object, whether it is stored in one file or in several. */
 export interface Content {
+  /** The object's size and digests, which have been authenticated. */
   readonly manifest: Manifest;
   /** Returns the checksum of a part, if the object has a composite checksum. */
   partChecksum?(part: Range): Checksum | undefined;

@@ -1,6 +1,6 @@
 /**
- * Derives the subkeys of stored objects with base/crypto/kdf.ts. The labels and contexts are listed in
- * docs/internals/formats/stored-object.md.
+ * Derives the subkeys of stored objects with base/crypto/kdf.ts. Each purpose has its own KDF label and
+ * context, which are listed in docs/internals/formats/stored-object.md.
  */
 import { DERIVED_SIZE, deriveBlocks, type KdfLabel } from '../../../../base/crypto/kdf.ts';
 

@@ -6,13 +6,16 @@ import { TAG_SIZE } from './gcm.ts';
 
 const MAGIC = Buffer.from('LKOB', 'ascii');
 const VERSION = 1;
+/** The chunk size as a power of two. The header records it. */
 const CHUNK_LOG2 = 16;
+/** The offset of the salt in the header. */
 const SALT_AT = 8;
 
 /** Bytes of plaintext in every chunk but the last. */
 export const CHUNK_SIZE = 2 ** CHUNK_LOG2;
 export const SEALED_CHUNK_SIZE = CHUNK_SIZE + TAG_SIZE;
 export const SALT_SIZE = 32;
+/** The size of the key commitment, a value in the header that only the object's own key can reproduce. */
 const COMMITMENT_SIZE = 32;
 export const HEADER_SIZE = SALT_AT + SALT_SIZE + COMMITMENT_SIZE;
 /** The maximum size of an encrypted manifest, in bytes. */
@@ -55,8 +58,9 @@ export function parseHeader(bytes: Buffer): Header | undefined {
 const MAX_CHUNKS = 2 ** 32;
 
 /**
- * Returns the STREAM nonce: 7 zero bytes, the chunk number, and a byte that is 1 for the last chunk. Each
- * stream has its own key, so a nonce never repeats under a key.
+ * Returns a chunk's nonce, as in the STREAM construction for chunked encryption: 7 zero bytes, the chunk
+ * number, and a byte that is 1 for the last chunk. Each stream has its own key, so a nonce never repeats
+ * under a key.
  */
 export function chunkNonce(index: number, last: boolean): Buffer {
   if (index >= MAX_CHUNKS) throw new RangeError('an object has at most 2^32 chunks');

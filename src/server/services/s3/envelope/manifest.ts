@@ -50,6 +50,7 @@ export function parseManifest(bytes: Uint8Array): Manifest | undefined {
   return manifest !== undefined && encodeManifest(manifest).equals(bytes) ? manifest : undefined;
 }
 
+/** Returns the fields of a parsed manifest, or undefined if a field is invalid. */
 function narrow(value: unknown): Manifest | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   const { size, md5, checksum, v } = value as Record<string, unknown>;

@@ -1,6 +1,9 @@
 /**
  * The encryption key of one stored object. It is stored wrapped under a data key, so the data key can be
  * replaced without re-encrypting the content.
+ *
+ * Subkeys are derived from the `generation`, the unique id of the object's content. The `binding` (bucket,
+ * object name and generation) is the associated data of everything that is encrypted here.
  */
 
 import { randomBytes } from '../../../../base/crypto/random.ts';
@@ -8,6 +11,7 @@ import { encodeObjectBinding, type ObjectBinding } from './binding.ts';
 import { derive, KEY_SIZE } from './derive.ts';
 import { FIXED_NONCE, open, seal } from './gcm.ts';
 
+/** The KDF labels of the subkeys that wrap this key, encrypt the content, and encrypt the manifest. */
 const WRAP = 'lockholm/object-key/1';
 const STREAM = 'lockholm/object-stream/1';
 const MANIFEST = 'lockholm/object-manifest/1';
@@ -83,6 +87,7 @@ export class ObjectKey {
     return { key: both.subarray(0, KEY_SIZE), commitment };
   }
 
+  /** Encrypts the manifest, which has the object's size and digests. */
   sealManifest(binding: ObjectBinding, header: Uint8Array, manifest: Uint8Array): Buffer {
     const key = derive(this.#bytes, MANIFEST, binding.generation);
     const sealed = seal(key, Buffer.concat([header, encodeObjectBinding(binding)]), manifest);

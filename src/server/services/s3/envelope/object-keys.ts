@@ -1,6 +1,6 @@
 /**
  * Wraps and unwraps the keys of objects. An object's key is wrapped under one of:
- * - a data key from the account's S3 root key (SSE-S3; see s3-root.ts);
+ * - a data key from the account's S3 root key ("root"), which the server manages (SSE-S3; see s3-root.ts);
  * - a data key from KMS (SSE-KMS);
  * - a key that the client provides (SSE-C).
  *
@@ -19,13 +19,17 @@ import { ObjectKey } from './object-key.ts';
 import type { S3Roots } from './s3-root.ts';
 import { SharedDataKeys } from './shared-data-keys.ts';
 
+/**
+ * An object key that is wrapped under an SSE-S3 data key. `dataKey` and `objectKey` are ciphertexts in
+ * base64.
+ */
 interface RootWrap {
   readonly by: 's3-root';
   readonly dataKey: string;
   readonly objectKey: string;
   /** Set if the encryption context of the data key has the bucket's ARN instead of the object's. */
   readonly of?: 'bucket';
-  /** The id of the root. Absent for the account's first. */
+  /** The id of the root. Absent for the account's first root key. */
   readonly root?: string;
 }
 
@@ -37,8 +41,8 @@ export interface WrappedBucketKeys {
    */
   readonly key: string;
   /**
-   * The keys that were added by rotations of the seal, oldest first, each with the seal generation it was
-   * made for.
+   * The keys that were added by rotations of the seal, oldest first, each with the number of the rotation
+   * (`sealGeneration`) for which it was made.
    */
   readonly laterKeys?: readonly { readonly key: string; readonly sealGeneration: number }[];
 }
@@ -54,7 +58,7 @@ export type Wrap =
       readonly materialId: string;
       /** Set if S3 Bucket Keys are enabled: the encryption context then has the bucket's ARN. */
       readonly of?: 'bucket';
-      /** The key of the outer layer, if the object has two layers. */
+      /** The key of the outer layer, if the object has two layers of encryption (DSSE-KMS). */
       readonly outer?: RootWrap;
     }
   /** SSE-C: the client sends the wrapping key with each request, and it is never stored. */
@@ -81,6 +85,7 @@ export const openByCustomer = (
   customerKey: Uint8Array,
 ): ObjectKey | undefined => ObjectKey.unwrap(customerKey, Buffer.from(objectKey, 'base64'), binding);
 
+/** The estimated memory of a cached bucket key, and of each of its later keys. */
 const BUCKET_KEY_BYTES = 1536;
 const LATER_KEY_BYTES = 128;
 
@@ -89,6 +94,7 @@ export class ObjectKeys {
   readonly #roots: Roots;
   readonly #kms: DataKeys;
   readonly #shared = new SharedDataKeys();
+  /** The callers that wait for each data key that is being unwrapped. */
   readonly #unwrapping = new Map<string, PromiseWithResolvers<Uint8Array>[]>();
   /** Keyed by the bucket's first wrapped key. */
   readonly #bucketKeys = new LruCache<BucketKey>({
@@ -139,7 +145,10 @@ export class ObjectKeys {
     return { by: 's3-root', dataKey: wrapped, objectKey, of: 'bucket', ...(root !== undefined && { root }) };
   }
 
-  /** Returns the id of the account's current S3 root key, or undefined if that is the account's first. */
+  /**
+   * Returns the id of the account's current S3 root key, or undefined if the account still uses its first
+   * root key.
+   */
   currentRoot(account: AccountId): Promise<string | undefined> {
     return this.#roots.current(account);
   }
@@ -217,8 +226,8 @@ export class ObjectKeys {
   }
 
   /**
-   * Empties the bucket key cache. This is needed because the change feed does not identify a deleted bucket's
-   * key.
+   * Empties the bucket key cache. It is needed when another node deletes a bucket, because the notification
+   * of that change does not identify the bucket's key.
    */
   releaseAll(): void {
     this.#bucketKeys.clear();

@@ -1,4 +1,7 @@
-/** Objects of up to this encrypted size are stored in packs. That covers most objects with a single chunk. */
+/**
+ * Objects of up to this many encrypted bytes are stored in shared files (packs). That covers most objects
+ * whose plaintext fits in one encrypted chunk of 64 KiB.
+ */
 export const PACKED_MAX = 64 * 1024;
 
 /**

@@ -10,6 +10,7 @@ import { altered } from './object-errors.ts';
 import type { ObjectKey } from './object-key.ts';
 
 export interface ListedPart {
+  /** The unique name under which the part's content is stored. */
   readonly generation: string;
   /** The checksum of the part's ciphertext. */
   readonly gmac: string;
@@ -53,7 +54,10 @@ export function parsePartList(bytes: Uint8Array, { generation }: ObjectBinding):
   return list;
 }
 
-/** Encrypts the metadata of a part, and returns base64. */
+/**
+ * Encrypts the metadata of a part, and returns base64. `binding` identifies the part, and is authenticated
+ * too.
+ */
 export const sealPartMetadata = (key: ObjectKey, binding: ObjectBinding, head: PartMetadata): string =>
   sealJson(key, 'part', binding, head);
 /** Reverses `sealPartMetadata`. Throws AlteredObject if the metadata is not authentic. */

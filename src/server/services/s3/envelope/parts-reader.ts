@@ -10,7 +10,9 @@ import { ObjectReader, type ObjectToRead } from './reader.ts';
  * that a range across two parts needs only one round trip to an external bucket.
  */
 export class PartsReader implements Content {
+  /** The size and checksum of the whole object. */
   readonly manifest: Manifest;
+  /** The checksums of the object and its parts, if it has any. */
   readonly #sums: PartSums | undefined;
   readonly #parts: readonly ListedPart[];
   readonly #fileOf: (part: ListedPart) => ObjectToRead;
@@ -48,6 +50,7 @@ export class PartsReader implements Content {
     return undefined;
   }
 
+  /** A multipart object is never held in memory, so callers must use `read`. */
   bytes(): undefined {
     return undefined;
   }

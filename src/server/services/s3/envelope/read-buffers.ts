@@ -10,7 +10,7 @@ import { MemoryShares } from '../../../../base/scheduling/memory-shares.ts';
 import { currentParty } from '../../../../base/scheduling/party.ts';
 import { HEADER_SIZE, MANIFEST_MAX, SEALED_CHUNK_SIZE } from './layout.ts';
 
-/** The number of chunks per read at full speed. */
+/** The number of encrypted chunks (64 KiB each) per read at full speed. */
 const FULL_BATCH = 16;
 /** The approximate number of bytes that one download holds at full speed, as ciphertext and plaintext. */
 const DOWNLOAD_BYTES = 4 * 1024 * 1024;
@@ -19,7 +19,7 @@ const MAX_IDLE_BUFFERS = 16;
 
 /**
  * Buffers are reused, because allocating one costs ten times as much as reading into it. They are not
- * cleared, which is safe because their content is authenticated before use.
+ * cleared, which is safe because bytes in them are used only after their authentication tag is verified.
  */
 const idle: Buffer[] = [];
 const downloads = new MemoryShares(BUDGET_BYTES);
@@ -35,8 +35,8 @@ export function countDownload(length: number): DisposableStack {
 export const batchSize = (): number => (downloads.isOverShare(currentParty()) ? 1 : FULL_BATCH);
 
 /**
- * Returns the buffer size for a whole file. The extra byte makes it possible to detect a manifest that is too
- * long.
+ * Returns the buffer size for a whole file. The extra byte makes it possible to detect that the manifest,
+ * which ends the file with the object's size and digests, is too long.
  */
 const bufferSize = (chunks: number): number => HEADER_SIZE + chunks * SEALED_CHUNK_SIZE + MANIFEST_MAX + 1;
 

@@ -1,7 +1,8 @@
 /**
- * Decrypts and authenticates one stored object (see layout.ts for the format). The manifest at the end of the
- * file is verified first, which proves that the file belongs to the name and generation in the object's
- * database row.
+ * Decrypts and authenticates one stored object (see layout.ts for the format). The file has a header,
+ * encrypted chunks, and a manifest with the object's size and digests. The manifest is verified first, which
+ * proves that the file belongs to the name and the unique content id (generation) in the object's database
+ * row.
  *
  * The size in that row determines the offsets of the header, the manifest and every chunk. Everything that a
  * read needs is therefore prefetched when the file is opened, which takes one round trip to an external
@@ -36,6 +37,7 @@ const SMALL_FILE = 128 * 1024;
 
 export interface ObjectToRead {
   readonly stored: SealedBytes;
+  /** The identity that the file must have been encrypted for. */
   readonly binding: ObjectBinding;
   /** The plaintext size in bytes, according to the object's row. */
   readonly size: number;
@@ -46,7 +48,7 @@ export interface ObjectToRead {
   readonly willRead?: Range | undefined;
 }
 
-/** Decrypts one sealed object. No byte of a chunk is returned before its tag is verified. */
+/** Decrypts one encrypted ("sealed") object. No byte of a chunk is returned before its tag is verified. */
 export class ObjectReader implements Content {
   readonly manifest: Manifest;
   readonly #object: ObjectToRead;
@@ -85,7 +87,10 @@ export class ObjectReader implements Content {
       : ObjectReader.#openInner(object, key, key.outer);
   }
 
-  /** Opens the inner layer of an object with two layers of encryption (DSSE-KMS). */
+  /**
+   * Opens the inner layer of an object with two layers of encryption (DSSE-KMS). The plaintext of the outer
+   * layer is itself a sealed object.
+   */
   static async #openInner(object: ObjectToRead, key: ObjectKey, outerKey: ObjectKey): Promise<ObjectReader> {
     const { size, binding } = object;
     const end = { start: manifestOffset(size), end: innerSize(size) };
@@ -238,6 +243,9 @@ export class ObjectReader implements Content {
     this.#borrowed = undefined;
   }
 
+  /**
+   * Decrypts consecutive chunks, starting with number `first`, and returns their plaintext within `range`.
+   */
   #openBatch(sealed: Buffer, first: number, range: Range): Buffer[] {
     const { size, binding } = this.#object;
     const count = chunkCount(size);

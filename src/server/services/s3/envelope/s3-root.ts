@@ -1,6 +1,6 @@
 /**
- * The S3 root keys, which protect an account's SSE-S3 data keys and its bucket keys. Each root key is stored
- * as a token, an encrypted form that only the key engine can decrypt.
+ * The S3 root keys, which protect an account's SSE-S3 data keys and its bucket keys (which encrypt object
+ * metadata). Each root key is stored as a token, an encrypted form that only the key engine can decrypt.
  *
  * An account's first root key is created on first use. Each rotation of the server's seal adds another, which
  * is then used for new data keys.
@@ -23,19 +23,24 @@ export interface S3Root {
   /** Base64. */
   readonly token: string;
   /**
-   * The current root key and the seal generation that it was made for. Set only in the first root key's row.
+   * The current root key and the number of the seal's rotation for which it was made. Set only in the first
+   * root key's row.
    */
   readonly current?: { readonly id: string; readonly sealGeneration: number };
 }
 
-/** The S3 root keys. An account's first has the row id `<account>`, and later ones `<account>/<root id>`. */
+/**
+ * The S3 root keys. An account's first root key has the row id `<account>`, and later ones `<account>/<root
+ * id>`.
+ */
 export const s3RootTable = defineRenewedTable<S3Root>({
   name: 's3-root',
   sinceSchema: 9,
   secret: { kind: 's3-root', renewal: 'by-server' },
   backup: 'sync',
   isDeciding: true,
-  // A reset keeps the root keys, because data keys that are wrapped under them may still be in memory.
+  // A reset of a development server keeps the root keys, because data keys that are wrapped under them may
+  // still be in memory.
   onReset: 'keep',
   token: { binding: ({ id, value }) => s3RootBinding(accountOfRoot(id), value) },
   files: 'none',
@@ -69,7 +74,7 @@ export interface S3RootParts {
 export interface WrappedDataKey {
   readonly plaintext: Uint8Array;
   readonly wrapped: Uint8Array;
-  /** The id of its root. Undefined for the account's first. */
+  /** The id of the root key that wrapped the data key. Undefined for the account's first root key. */
   readonly root: string | undefined;
 }
 
@@ -105,12 +110,14 @@ export class S3Roots {
     return (await this.#parts.engine.call('unwrapS3DataKey', request)).plaintext;
   }
 
-  /** Returns the id of the root for new data keys, or undefined if that is the account's first. */
+  /**
+   * Returns the id of the root for new data keys, or undefined if the account still uses its first root key.
+   */
   async current(account: AccountId): Promise<string | undefined> {
     return (await this.#find(account))?.value.current?.id;
   }
 
-  /** Adds a root and makes it the current one, unless that was done for this generation of the seal. */
+  /** Adds a root and makes it the current one, unless that was done for this rotation of the seal. */
   async renew(account: AccountId, sealGeneration: number): Promise<void> {
     const first = await this.#find(account);
     if (first === undefined || first.value.current?.sealGeneration === sealGeneration) return;

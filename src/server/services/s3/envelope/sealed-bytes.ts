@@ -17,7 +17,10 @@ export interface SealedBytes {
   open(): Promise<Source>;
 }
 
-/** An opened sealed object, or the outer layer of a two-layer object. */
+/**
+ * An opened sealed object, or the plaintext of the outer layer of an object that is encrypted twice
+ * (DSSE-KMS).
+ */
 export interface Source {
   /** Fills the buffer and returns the filled part, which is shorter if the source ends first. */
   fill(buffer: Buffer, position: number): Promise<Buffer>;

@@ -1,7 +1,8 @@
 /**
- * Writes an encrypted ("sealed") object: the header, the chunks as they arrive, and the manifest (layout.ts).
- * The file has no effect until a database row refers to it. `finish` makes the file durable. A small object
- * gets no file: `finish` returns its bytes, and the caller appends them to a shared pack file.
+ * Writes an encrypted ("sealed") object: the header, the chunks as they arrive, and the manifest with the
+ * object's size and digests (layout.ts). The file has no effect until a database row refers to it. `finish`
+ * makes the file durable. A small object gets no file: `finish` returns its bytes, and the caller appends
+ * them to a shared pack file.
  */
 import { Gmac } from '../../../../base/crypto/gcm.ts';
 import { randomBytes } from '../../../../base/crypto/random.ts';

@@ -21,7 +21,10 @@ interface Scope {
   /** The bucket's owner. It is included because the bucket's name may pass to another account. */
   readonly account: AccountId;
   readonly bucket: string;
-  /** The account's current S3 root key. It is included because the previous root key may be compromised. */
+  /**
+   * The account's current S3 root key. It wraps the data key. It is included so that sharing ends when the
+   * root key is replaced, because the previous root key may be compromised.
+   */
   readonly root: string | undefined;
 }
 

@@ -10,8 +10,8 @@ import type { ObjectKey } from './object-key.ts';
 import { endStream, startStream } from './sealed-file.ts';
 
 /**
- * The inner object ends with its manifest, padded with zeros to MANIFEST_MAX, and the manifest's size as a
- * u16.
+ * The inner object ends with its encrypted manifest (its size and digests), padded with zeros to
+ * MANIFEST_MAX, and then the manifest's length as a 16-bit integer.
  */
 const END_SIZE = MANIFEST_MAX + 2;
 
@@ -32,7 +32,7 @@ export function parseEnd(end: Buffer): Buffer | undefined {
 }
 
 /**
- * Yields the sealed inner object in buffers that the caller owns. `finish` is called once, after the last
+ * Yields the encrypted inner object in buffers that the caller owns. `finish` is called once, after the last
  * byte, with the size of the plaintext.
  */
 export async function* sealInner(

@@ -26,8 +26,8 @@ export const checksumHeaders: SupportedHeaders = {
   ...Object.fromEntries(algorithms.map((name) => [PREFIX + name, 'any' as const])),
   'x-amz-checksum-type': ['FULL_OBJECT'],
   [NAMED]: names,
-  // minio-go sends this header along with a checksum. S3 uses it only in operations that compute a new
-  // checksum.
+  // minio-go sends this header along with a checksum. It is accepted and ignored here, because S3 uses it
+  // only in operations that compute a new checksum.
   'x-amz-checksum-algorithm': 'any',
 };
 
@@ -104,8 +104,9 @@ const isSame = (encoding: 'hex' | 'base64', computed: string | undefined, given:
   computed !== undefined && Buffer.from(given, 'base64').equals(Buffer.from(computed, encoding));
 
 /**
- * Verifies a buffered body against its Content-MD5 or checksum. Throws ServiceError. S3 requires a digest
- * less often than its model says: minio-go and s3cmd send none with a bucket policy, for example.
+ * Verifies a buffered body against its Content-MD5 or checksum. Throws ServiceError. The caller decides
+ * whether a digest is required, because S3 requires one less often than AWS's API model says. For example,
+ * minio-go and s3cmd send no digest with a bucket policy.
  */
 export function checkDocument(head: HttpHead, body: Buffer, digest: 'required' | 'optional'): void {
   const checks = bodyChecks(head);

@@ -6,19 +6,21 @@ import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { invalidArgument, notImplemented, preconditionFailed } from '../errors.ts';
 import type { S3Action } from './effects.ts';
 
+/** The properties of an object that conditions test. */
 interface State {
   readonly etag: string;
   /** Milliseconds since the epoch. */
   readonly modified: number;
 }
 
+/** Whether the comma-separated ETags of a header include `etag` or `*`. */
 const listed = (header: string, etag: string): boolean =>
   header.split(',').some((each) => {
     const tag = each.trim().replace(/^W\//, '');
     return tag === '*' || tag === etag || tag === `"${etag}"`;
   });
 
-/** Last-Modified has a resolution of one second. */
+/** Truncates a time to whole seconds, which is the resolution of Last-Modified. */
 const seconds = (ms: number): number => Math.floor(ms / 1000);
 const dateOf = (text: string | undefined): number =>
   text === undefined ? Number.NaN : seconds(Date.parse(text));
@@ -79,8 +81,8 @@ export interface WriteConditions {
 }
 
 /**
- * Parses `If-Match: <ETag>` or `If-None-Match: *`. Throws NotImplemented for other forms, InvalidArgument for
- * both.
+ * Parses `If-Match: <ETag>` or `If-None-Match: *`. Throws NotImplemented for other forms, and InvalidArgument
+ * if both headers are present.
  */
 export function writeConditions(head: HttpHead): WriteConditions {
   const ifMatch = head.get('if-match');

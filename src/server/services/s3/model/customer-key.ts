@@ -44,7 +44,7 @@ export function customerKeysOf(head: HttpHead, writes: boolean, isSecure: boolea
   return { ...(customerKey && { customerKey }), ...(sourceCustomerKey && { sourceCustomerKey }) };
 }
 
-/** S3 reports the same argument name in all of these errors. */
+/** Returns an InvalidArgument error. S3 reports the same argument name in all SSE-C errors. */
 const refused = (message: string, value?: string): RestXmlError => invalidArgument(message, SSE, value);
 
 const missing = (what: string): RestXmlError =>
@@ -96,6 +96,7 @@ const PARTS = `${INITIATE} Subsequent part requests must include the appropriate
 const CHECKSUMS = `${STORED} Correct SSE-C request parameters are required for this request when specifying checksums for each part.`;
 const LISTED = `${INITIATE} To retrieve Part Checksum data requests must include the appropriate encryption parameters.`;
 
+/** The errors for each kind of request, since S3 words them differently. */
 const refusalsOf = {
   read: (): KeyRefusals => ({
     ...ofRequest(RETRIEVE, '', NEEDLESS)(),
@@ -110,7 +111,7 @@ const refusalsOf = {
 };
 type KeyUse = keyof typeof refusalsOf;
 
-/** The caller who opens an object. `use` selects the wording of errors. */
+/** The caller who decrypts an object. `use` selects the wording of errors. */
 export interface Opener extends Pick<S3Call, 'caller' | 'signature'> {
   readonly customerKey?: CustomerKey | undefined;
   readonly use?: KeyUse;

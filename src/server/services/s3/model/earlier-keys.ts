@@ -4,7 +4,7 @@
  *
  * After a copy, an overwrite or a re-encryption, backups and older versions may still hold the content under
  * an earlier key. The custody report, which shows who can read the data, must therefore include those keys.
- * Each object's row lists them in `earlier`.
+ * Each object's database row lists them in `earlier`.
  */
 
 import type { CallRecord } from '../../../../base/aws/call.ts';
@@ -52,8 +52,9 @@ export function recordSource(record: CallRecord, { wrap }: ObjectRow, { value }:
 
 /**
  * Returns the earlier keys of content that is derived from `row`: the row's own earlier keys, and its current
- * key. `how` determines whether the old row remains. It does after `copy`, and never after `rekey`. In the
- * other cases, it may remain if the bucket is versioned.
+ * key. `how` determines whether the old version remains. It remains after `copy`, and never after `rekey`
+ * (re-encryption under a new object key). After `overwrite` and `rewrap` (wrapping the same object key under
+ * another key), it may remain if the bucket is versioned.
  */
 export function inheritKeys(
   how: 'copy' | 'overwrite' | 'rekey' | 'rewrap',
@@ -70,8 +71,8 @@ export function inheritKeys(
 }
 
 /**
- * Returns the earlier keys of a new object under `wrap` that replaces `old`. `copied` are those from its
- * sources.
+ * Returns the earlier keys of a new object that replaces `old`. `wrap` is the new object's wrapped key, and
+ * `copied` has the earlier keys that it inherits from the sources of a copy.
  */
 export function keysAfterWrite(
   copied: readonly EarlierKey[],

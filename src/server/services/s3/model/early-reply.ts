@@ -23,7 +23,8 @@ export class EarlyReply {
   #isSent = false;
 
   /**
-   * Allows the response to start. Throws SlowDown if an earlier attempt of the call has sent other headers.
+   * Allows the response to start with these headers and this version id. Throws SlowDown if an earlier
+   * attempt of the call has sent other headers.
    */
   offer(headers: readonly string[], version?: string): void {
     if (!this.#isSent) [this.#headers, this.#version] = [headers, version];
@@ -48,6 +49,7 @@ export class EarlyReply {
     if (!this.#isSent) this.#headers = undefined;
     const sent = this.#version;
     if (!this.#isSent || sent === next) return next;
+    // A later `next` means that another version was committed after the id was sent.
     if (sent === undefined || next === undefined || orderOfId(sent) < orderOfId(next)) throw superseded();
     return sent;
   }

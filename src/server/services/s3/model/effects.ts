@@ -88,7 +88,8 @@ export const effects = {
   PutObjectVersionAcl: 'none',
   PutObjectVersionTagging: 'none',
   PutReplicationConfiguration: 'none',
-  // Moving objects to another key also requires the permission to read them.
+  // Re-encryption gives no new access, because moving objects to another key also requires the permission to
+  // read them.
   RekeyObjects: 'none',
   TagResource: 'none',
   UntagResource: 'none',

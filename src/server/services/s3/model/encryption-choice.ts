@@ -14,7 +14,8 @@ export type ObjectEncryption =
 /** How new content is encrypted. */
 export interface EncryptionChoice {
   readonly encryption: ObjectEncryption;
+  /** The encryption context that the client sent, if any. */
   readonly context: Readonly<Record<string, string>> | undefined;
-  /** The KMS key as policies see it. Present if the request writes under a KMS key. */
+  /** The KMS key, for evaluating policy conditions. Present if the request writes under a KMS key. */
   readonly requestedKey?: RequestedKey | undefined;
 }

@@ -19,8 +19,8 @@ export const KEY_ID = `${SSE}-aws-kms-key-id`;
 const CONTEXT = `${SSE}-context`;
 const BUCKET_KEY = `${SSE}-bucket-key-enabled`;
 /**
- * Dual-layer encryption. The inner layer is under a KMS key, and the outer layer under the account's S3 root
- * key.
+ * Dual-layer encryption. The inner layer is under a KMS key, and the outer layer under the key that the
+ * server manages for SSE-S3.
  */
 const DSSE = 'aws:kms:dsse';
 
@@ -150,7 +150,10 @@ export function contextOf(arn: string, given: Context | undefined): Context {
 export const contextReply = ({ context }: RequestedEncryption): readonly string[] =>
   context === undefined ? [] : [CONTEXT, Buffer.from(JSON.stringify(context)).toString('base64')];
 
-/** Returns the response headers that describe an object's encryption. For SSE-C, see `customerKeyReply`. */
+/**
+ * Returns the response headers that describe an object's encryption. It returns none for SSE-C, whose headers
+ * echo the request instead.
+ */
 export function encryptionReply({ wrap }: Pick<ObjectRow, 'wrap'>): readonly string[] {
   if (wrap.by === 'customer') return [];
   if (wrap.by === 's3-root') return [SSE, 'AES256'];

@@ -2,8 +2,8 @@
  * Lists a bucket's keys in UTF-8 byte order. Keys that are equal up to a delimiter are rolled up into one
  * common prefix, and the scan skips the rest of them.
  *
- * An object whose row is damaged is listed too. If it were omitted, `aws s3 sync --delete` would delete the
- * client's good copy.
+ * An object whose database row is damaged is listed too. If it were omitted, `aws s3 sync --delete` would
+ * delete the client's good copy.
  */
 
 import type { DamagedRow } from '../../../platform/database/damage.ts';
@@ -13,7 +13,7 @@ import { type ObjectRow, objectTable } from './rows.ts';
 
 export interface ListRequest {
   readonly prefix: string;
-  /** Empty for none. */
+  /** Empty if the request has no delimiter. */
   readonly delimiter: string;
   /** The listing starts after this key or common prefix, or at the beginning if it is empty. */
   readonly after: string;

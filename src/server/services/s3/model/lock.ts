@@ -117,6 +117,7 @@ export function newLock(
   return { ...asked, retention: { mode: byDefault.mode, until: until.getTime() } };
 }
 
+/** The fields of an object version that Object Lock depends on. */
 interface Locked {
   readonly modified: number;
   readonly lock?: ObjectLock;
@@ -124,7 +125,8 @@ interface Locked {
 
 /**
  * Whether a legal hold or retention protects the version. `bypass` means that the caller requested a
- * GOVERNANCE bypass and is permitted it. Trusted time is used so that a clock jump cannot end a retention.
+ * GOVERNANCE bypass and is permitted it. The retention is compared with `trustedTime`, which ignores
+ * unconfirmed jumps of the system clock, so that such a jump cannot end a retention.
  */
 export async function isLocked(
   { lock, modified }: Locked,

@@ -4,6 +4,7 @@ import { invalidUri, keyTooLong } from '../errors.ts';
 
 const BUCKET = /^(?=.{3,63}$)[a-z0-9](?:[a-z0-9-]*[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]*[a-z0-9])?)*$/;
 const ADDRESS = /^[0-9]{1,3}(?:\.[0-9]{1,3}){3}$/;
+/** The prefixes and suffixes that AWS reserves. */
 const PREFIXES = ['xn--', 'sthree-', 'amzn-s3-demo-'];
 const SUFFIXES = ['-s3alias', '--ol-s3', '.mrap', '--x-s3', '--table-s3'];
 /** Names that are reserved because the server itself answers these paths. */
@@ -61,7 +62,7 @@ export const objectArn = (bucket: string, key: string): string => `${bucketArn(b
 /** The encryption context entry that binds a data key to the ARN of its object or bucket. */
 export const CONTEXT_KEY = 'aws:s3:arn';
 
-/** Identifies an object version. Without `version`, it is the current one. */
+/** Identifies an object version. If `version` is absent, it identifies the current version. */
 export interface ObjectName {
   readonly key: string;
   readonly version?: string | undefined;

@@ -6,6 +6,7 @@ import type { StoredVersion } from './versions/version-rows.ts';
  * can allow access because of an object's tags, and that decision must not carry over to a different object.
  */
 export class ObjectReads {
+  /** The MAC of the database row that each lookup found. The MAC changes whenever the row changes. */
   readonly #macs = new Map<string, string | undefined>();
   #isPinned = false;
 

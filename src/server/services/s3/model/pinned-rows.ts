@@ -1,10 +1,10 @@
 /**
  * Keeps a call from reading the objects of a different bucket than the one it was authorised for.
  *
- * Row ids contain only the bucket's name. During a call, the bucket may be deleted and its name taken by
- * another tenant. So after each read, the bucket is read again, and the call fails with NoSuchBucket unless
- * the bucket still has the same bucket key, which is unique to it. In a high-availability cluster, this check
- * first catches up with the changes of other nodes.
+ * The ids of database rows identify a bucket only by its name. During a call, the bucket may be deleted and
+ * its name taken by another tenant. So after each read, the bucket is read again, and the call fails with
+ * NoSuchBucket unless the bucket still has the same metadata encryption key (`value.key`), which is unique to
+ * it. In a high-availability cluster, this check first catches up with the changes of other nodes.
  */
 
 import type { ScanOptions } from '../../../platform/database/contract.ts';
@@ -40,6 +40,7 @@ export class PinnedRows implements Rows {
     this.#buckets.push(bucket);
   }
 
+  /** Reads from the cache only. Returns undefined if the bucket cannot be checked without waiting. */
   peek<T>(table: Table<T>, id: string): Stored<T> | undefined {
     const bucket = this.#bucketOf(table, id);
     if (bucket && this.#catchUp) return undefined;
@@ -72,6 +73,7 @@ export class PinnedRows implements Rows {
     return this.#recheck(table, prefix, this.#rows.count(table, prefix));
   }
 
+  /** Returns the counts of the bucket's objects, by encryption key. */
   tallies(bucket: string): ReturnType<Rows['tallies']> {
     return this.#recheck(objectTable, `${bucket}/`, this.#rows.tallies(bucket));
   }

@@ -42,7 +42,7 @@ export class RequestedKey {
     return this.#isOmitted ? Object.assign(values, { isOmitted: true } as const) : values;
   }
 
-  /** Records the key that KMS used. Rejects with SlowDown if policies saw another. */
+  /** Records the key that KMS used. Rejects with SlowDown if policies saw a different key. */
   async confirm(keyArn: string): Promise<void> {
     this.#seen ??= Promise.resolve(keyArn);
     if ((await this.#seen) !== keyArn) throw superseded();

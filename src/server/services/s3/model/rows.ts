@@ -1,6 +1,10 @@
 /**
  * The database rows and tables of buckets and objects (docs/internals/formats/stored-object.md, "Row").
  * Noncurrent versions are in versions/version-rows.ts, and multipart uploads in multipart/upload-rows.ts.
+ *
+ * A *bucket key* encrypts the metadata of a bucket's objects. A *generation* is the unique random name of one
+ * piece of stored content. In the tables, `isDeciding` marks rows that authorization depends on, and
+ * `charges` determines which account pays for a row.
  */
 
 import type { Exposure } from '../../../../base/aws/migration.ts';
@@ -41,7 +45,8 @@ export type BucketEncryption = (
 export const ownerships = ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'] as const;
 
 /**
- * The setting that decides who owns the objects of a bucket. All but the first enable access control lists.
+ * The setting that decides who owns the objects of a bucket. All values except `BucketOwnerEnforced` enable
+ * access control lists.
  */
 export type Ownership = (typeof ownerships)[number];
 
@@ -99,10 +104,13 @@ export interface BucketRow extends WrappedBucketKeys {
   readonly rekeys?: Rekeys;
 }
 
-/** The re-encryption passes that have begun in a bucket, numbered from 1. See rekey/superseded-write.ts. */
+/**
+ * The re-encryption passes that have begun in a bucket, numbered from 1. A slow write checks this record
+ * before it commits, in case its KMS key has been replaced in the meantime.
+ */
 export interface Rekeys {
   readonly passes: number;
-  /** The latest passes that moved a prefix to another key, newest first. */
+  /** The latest passes that moved the objects under a prefix to another KMS key, newest first. */
   readonly moves: readonly { readonly pass: number; readonly prefix: string; readonly keyArn: string }[];
   /** The number of the newest pass that was dropped from `moves` for lack of space, or 0. */
   readonly forgotten: number;
@@ -124,13 +132,14 @@ export const bucketTable = defineRenewedTable<BucketRow>({
   },
 });
 
+/** Describes the part list of a multipart object, which is stored as a small encrypted object of its own. */
 export interface ObjectParts {
   readonly count: number;
   /** The size of the part list in bytes. */
   readonly list: number;
   /** The upload id, which the wrapped object key is bound to instead of the generation. */
   readonly upload: string;
-  /** The number of the bucket key that the part list is under. Absent for 0. */
+  /** Which of the bucket's keys encrypts the part list. Absent for the first key, whose number is 0. */
   readonly bucketKey?: number;
 }
 
@@ -148,8 +157,8 @@ export interface ObjectLock {
 }
 
 /**
- * What a migrated version records about its original at the source. Times are in milliseconds since the
- * epoch.
+ * What a migrated version records about its original in the source, the service that it was migrated from.
+ * Times are in milliseconds since the epoch.
  */
 export interface StatedVersion {
   /** The version id at the source. */
@@ -157,8 +166,8 @@ export interface StatedVersion {
   /** The modification time at the source. */
   readonly date: number;
   /**
-   * The version's position among the migrated versions of its key, from 1. A gap shows that one was deleted.
-   * Absent for a version that was retrieved from the backup.
+   * The version's position among the migrated versions of its key, from 1. A gap shows that a version was
+   * deleted. Absent for a version that was retrieved from the backup.
    */
   readonly position?: number;
   /** When the version made its predecessor noncurrent. If absent, the real time of the write applies. */
@@ -181,32 +190,36 @@ export interface ObjectRow {
   /** The checksum of the stored ciphertext, for backups. */
   readonly gmac: string;
   readonly size: number;
-  /** The real time of the write, in milliseconds since the epoch. See `lastModifiedOf`. */
+  /**
+   * The real time of the write, in milliseconds since the epoch. For a migrated version, clients see
+   * `stated.date` instead.
+   */
   readonly modified: number;
   readonly stated?: StatedVersion;
   /**
    * The external services that held this content before a migration. Copies and re-encryptions keep the list.
    */
   readonly exposures?: readonly Exposure[];
+  /** The key that encrypts the content, wrapped under a data key or a customer-provided key. */
   readonly wrap: Wrap;
-  /** The keys that protected this content before `wrap`. See earlier-keys.ts. */
+  /** The keys that protected this content before `wrap`. Backups may still hold the content under them. */
   readonly earlier: readonly EarlierKey[];
   /** The object's metadata (`ObjectMetadata`), encrypted with the bucket key, in base64. */
   readonly head: string;
   /**
-   * Set if `head` was changed after the write. This random id then replaces the generation in the metadata's
-   * binding.
+   * Set if `head` was changed after the write. This random id then replaces the generation when the metadata
+   * is encrypted.
    */
   readonly headId?: string;
   readonly lock?: ObjectLock;
   /** The id of this version; absent for the version `null`. */
   readonly version?: string;
   /**
-   * The position of a `null` version written while versioning was suspended. See `orderOf` in
-   * version-rows.ts.
+   * The sequence number of a `null` version that was written while versioning was suspended. Other versions
+   * have that number in their id.
    */
   readonly order?: number;
-  /** The location in a pack. Absent if the object has its own file. */
+  /** The location in a pack, a file that small objects share. Absent if the object has its own file. */
   readonly place?: PackLocation;
   /** Present for an object from a multipart upload. */
   readonly parts?: ObjectParts;
@@ -215,8 +228,8 @@ export interface ObjectRow {
 /** What a copied object or part inherits from its source. */
 export interface CopiedFrom extends Partial<Pick<ObjectRow, 'earlier' | 'exposures'>> {
   /**
-   * Set if an object is copied onto itself: the source's `attributesOf`. If-Match then requires that it is
-   * unchanged.
+   * Set if an object is copied onto itself: the source's `attributesOf`. If-Match then also requires that
+   * these attributes are unchanged.
    */
   readonly self?: string;
 }

@@ -25,13 +25,14 @@ import type { FailedRead } from './storage/damaged-content.ts';
 import type { StorageReclaimer } from './storage/storage-reclaimer.ts';
 import type { Tags } from './tags.ts';
 
+/** An encryption key that the client sends with its request (SSE-C). */
 export interface CustomerKey {
   readonly bytes: Buffer;
   /** Base64. */
   readonly md5: string;
 }
 
-/** The keys of one request. */
+/** The customer-provided keys of one request. */
 export interface CustomerKeys {
   readonly customerKey?: CustomerKey;
   /** The key of the object that is copied. */
@@ -43,6 +44,7 @@ export type S3Call = Call<RowsChange> & CustomerKeys;
 /** The services and state that all S3 operations share. start.ts creates them. */
 export interface S3 {
   readonly rows: Rows;
+  /** The server's host names, which determine whether a request's host name selects a bucket. */
   readonly names: ServerNames;
   readonly authorizer: Authorizer;
   /** Converts the users and roles in a policy from ARNs to unique ids, and back. */
@@ -51,18 +53,25 @@ export interface S3 {
     toIds(policy: string): Promise<string>;
     toArns(policy: string): Promise<string>;
   };
+  /** Wraps and unwraps the encryption keys of objects. */
   readonly keys: ObjectKeys;
   /** Returns the ARN of a KMS key, or undefined if the caller may not generate data keys with it. */
   findKeyArn(call: S3Call, key: string, context: EncryptionContext): Promise<string | undefined>;
   readonly content: ContentStore;
-  /** Recently read part lists, by bucket, key and generation. */
+  /** The recently read part lists of multipart objects, by bucket, object key and content id (generation). */
   readonly partLists: LruCache<PartList>;
+  /** Frees the disk space of deleted objects, and runs background work. */
   readonly reclaimer: StorageReclaimer;
   /** Reports a failed read, so that the file is checked and repaired in the background. */
   readonly reportDamage: (read: FailedRead) => void;
+  /** Tracks the free space of the backup repository. */
   readonly backupSpace: BackupSpace;
+  /** Reserves space against an account's storage limit. */
   readonly ledger: Pick<Ledger, 'reserve'>;
-  /** Brings the row cache up to date. Present in a high-availability cluster, where other nodes write too. */
+  /**
+   * Brings the cache of database rows up to date. Present in a high-availability cluster, where other nodes
+   * write too.
+   */
   readonly catchUp?: (() => Promise<unknown>) | undefined;
   /** The objects that the current call has looked up. Present only in the per-call copy of this interface. */
   readonly objectReads?: ObjectReads;
@@ -87,12 +96,13 @@ export type SupportedHeaders = Readonly<Record<string, 'any' | readonly string[]
 
 /** The bucket and the object key that a request addresses, and the results of its authorisation. */
 export interface S3Target {
+  /** The bucket's name. */
   readonly name: string;
   readonly key: string;
   readonly bucket: StoredBucket | undefined;
   /** Present if the response may start before the operation ends. */
   readonly early?: EarlyReply | undefined;
-  /** The encryption of the new object. Present if the operation declares `asked`. */
+  /** The encryption of the new object. Present if the operation creates an object or an upload. */
   readonly choice?: EncryptionChoice | undefined;
   /** The bucket that is copied from. */
   readonly from?: StoredBucket | undefined;

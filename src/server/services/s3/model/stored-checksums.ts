@@ -6,6 +6,9 @@ import { bindingOf, type StoredBucket } from './rows.ts';
 import type { S3, S3Call, S3Target } from './s3.ts';
 import { type ObjectWithMetadata, openObject, openObjectKey, partListOf } from './stored-object.ts';
 
+/**
+ * The checksum of an object. For a multipart object, also the checksum of each part and the list of parts.
+ */
 export interface StoredChecksums {
   readonly checksum?: Checksum | undefined;
   readonly parts?: readonly string[];

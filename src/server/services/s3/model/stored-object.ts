@@ -1,7 +1,8 @@
 /**
  * Looks up stored objects, and decrypts their metadata, keys and content. The metadata (`head`) is encrypted
- * with the bucket key. The content is encrypted with the object's own key, which is stored wrapped in the
- * object's row.
+ * with the bucket key, which all objects of a bucket share. The content is encrypted with the object's own
+ * key, which is stored wrapped in the object's database row. In this file, `key` is an object's name, and
+ * `generation` is the unique name of its content.
  *
  * Readers take no lock, so an object can be overwritten, and its file removed, after its row was read. That
  * must not be reported as data loss. If the content is missing, `useObject` therefore reads the row again: it
@@ -72,8 +73,8 @@ export async function openMetadata(
 }
 
 /**
- * Returns the row. Throws NoSuchKey, NoSuchVersion, or MethodNotAllowed if the given version is a delete
- * marker.
+ * Returns the object's row. Throws NoSuchKey, NoSuchVersion, or MethodNotAllowed if the given version is a
+ * delete marker.
  */
 export async function requireObject(
   bucket: StoredBucket,
@@ -186,7 +187,7 @@ export async function checkCustomerKey(
  * Opens an object's content, which the caller MUST read or close.
  *
  * @param range The range that will be read, by default everything. It is prefetched from an external bucket,
- *   so pass NO_DATA if only the manifest is needed.
+ *   so pass NO_DATA if only the manifest (the object's size and digests) is needed.
  * @throws ENOENT if the file has been removed in the meantime.
  */
 export async function openObject(
@@ -309,7 +310,7 @@ export async function readPartList(
   }
 }
 
-/** Returns the files and the pack location to reclaim once the object is deleted. */
+/** Returns the files and the range of a shared pack file to reclaim once the object is deleted. */
 export async function contentsOf(
   bucket: StoredBucket,
   key: string,
@@ -324,8 +325,8 @@ export async function contentsOf(
     return { ...contents, partFiles: list.parts.map((part) => part.generation) };
   } catch (error) {
     if (error instanceof BucketError || (error instanceof EngineError && !s3.content.packs)) throw error;
-    // A damaged part list must not prevent the deletion. In a folder, the next start removes the orphaned
-    // files.
+    // A damaged part list must not prevent the deletion. If the content is in the data folder, the server's
+    // next startup removes the orphaned files.
     s3.content.leaveToSweep();
     return contents;
   }

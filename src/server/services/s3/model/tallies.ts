@@ -3,9 +3,9 @@
  * let the custody report, which shows who can read the data, avoid a scan of every object
  * (docs/internals/formats/store.md, "Tallies").
  *
- * Each row contributes to a few named tallies. For each name, the database keeps the number of rows and a
- * `peak`, which is the highest time that any of them has contributed. Versions need the oldest time instead,
- * so they contribute their time negated.
+ * Each database row of a version, an upload or a part contributes to a few named tallies. For each name, the
+ * database keeps the number of rows and a `peak`, which is the highest time that any of them has contributed.
+ * Versions need the oldest time instead, so they contribute their time negated.
  */
 
 import { latestExposures } from '../../../../base/aws/exposures.ts';
@@ -16,13 +16,19 @@ import { type Tally, UNREADABLE } from '../../../platform/database/tally-contrac
 import type { Wrap } from '../envelope/object-keys.ts';
 import { timeOfUploadId } from './multipart/upload-ids.ts';
 
-/** The part of a `Wrap` that names its key material. */
+/**
+ * Identifies the key material that protects an object: a KMS key's, the account's SSE-S3 root key, or a
+ * customer-provided key.
+ */
 export type Protection =
   | Pick<Extract<Wrap, { by: 'kms' }>, 'by' | 'keyArn' | 'materialId'>
   | Pick<Extract<Wrap, { by: 's3-root' }>, 'by' | 'root'>
   | Pick<Extract<Wrap, { by: 'customer' }>, 'by'>;
 
-/** A key that protected an object's content in the past. See earlier-keys.ts. */
+/**
+ * A key that protected an object's content in the past. Backups or older versions may still hold the content
+ * under it.
+ */
 export interface EarlierKey {
   /** The key material: a result of `materialOf`, or `UNKNOWN_MATERIAL`. */
   readonly material: string;
@@ -35,7 +41,10 @@ export interface EarlierKey {
    * copy.
    */
   readonly remains: boolean;
-  /** Whether the object key was only rewrapped, and so is still the one that this key protected. */
+  /**
+   * Whether the object's own encryption key was only rewrapped under a new key. The earlier key then
+   * protected the same object key that is still in use.
+   */
   readonly isRewrapped: boolean;
 }
 
@@ -114,8 +123,8 @@ const toBucketOfId = <Row extends object>(count: (value: Row) => readonly Counte
 const bucketOf = (id: string): string => id.slice(0, id.indexOf('/'));
 
 /**
- * Calls `count` on a row that may be damaged, as during a recount. A damaged row is tallied as unreadable, so
- * that the bucket's keys are reported as unknown.
+ * Calls `count` on a row that may be damaged, as when the tallies are rebuilt from all rows (a recount). A
+ * damaged row is tallied as unreadable, so that the bucket's keys are reported as unknown.
  */
 function countSafely<Row>(count: (value: Row) => readonly Counted[], value: Row): readonly Counted[] {
   try {
@@ -129,7 +138,7 @@ function countSafely<Row>(count: (value: Row) => readonly Counted[], value: Row)
 export const versionCharges = toBucketOfId<TalliedVersion | { readonly marker: true }>((value) => {
   if ('marker' in value) return [];
   const { wrap, modified, parts, earlier, exposures } = value;
-  // The key and the parts of a multipart object are older than its completion.
+  // Count a multipart object from the start of its upload, because its key and its parts are that old.
   const written = parts ? Math.min(modified, timeOfUploadId(parts.upload)) : modified;
   const name = `version ${Math.floor(written / PERIOD_MS)} ${nameOf(wrap)}`;
   return [{ name, peak: -written }, ...ofEarlier('earlier', earlier), ...ofExposures('exposed', exposures)];

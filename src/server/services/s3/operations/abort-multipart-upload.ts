@@ -3,8 +3,8 @@ import { dropParts, requireUpload } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
 
 /**
- * S3 API reference, "AbortMultipartUpload". A part that is still being uploaded is refused when its body has
- * arrived.
+ * S3 API reference, "AbortMultipartUpload". If a part is still being uploaded, its UploadPart call fails once
+ * the whole body has arrived.
  */
 export const abortMultipartUpload = operation<string>('AbortMultipartUpload', {
   method: 'DELETE',

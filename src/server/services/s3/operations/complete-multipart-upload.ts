@@ -40,9 +40,11 @@ interface Input {
   readonly upload: string;
   readonly parts: readonly NamedPart[];
   readonly conditions: WriteConditions;
+  /** The original's id and date, if a migration is copying this version from another service. */
   readonly sourceVersion: SourceVersion | undefined;
   readonly size: number | undefined;
   readonly checksum: Checksum | undefined;
+  /** The checksum type that the client declares. */
   readonly type: string | undefined;
   /** Host and path of the request. */
   readonly address: string;
@@ -93,7 +95,8 @@ export const completeMultipartUpload = operation<Input>('CompleteMultipartUpload
     uploadId: upload,
     completeMultipartUpload: { parts: parts.length },
   }),
-  // Another request may have replaced a part, or completed the upload, while this one read the parts.
+  // Retry after a conflict. Another request may have replaced a part, or completed the upload, while this one
+  // read the parts.
   run: (input, target, call, s3) => retryConflicts(() => complete(input, target, call, s3)),
 });
 
@@ -105,13 +108,15 @@ async function complete(input: Input, target: S3Target, call: S3Call, s3: S3): P
   const objectKey = await openPartMetadataKey('complete', bucket, key, upload, call, s3);
   try {
     const kept = await uploadMetadata(bucket, key, upload, s3);
-    // Unless the client states the size, it is unknown until the parts are read.
+    // The expiry header is computed from the size that the client states, if any, because the real size is
+    // unknown until the parts are read.
     const expiration = await expirationReply(
       bucket,
       key,
       { size: input.size, modified: Math.min(input.sourceVersion?.date ?? call.time, call.time) },
       kept.tags,
     );
+    // Joining many parts is slow, so allow the response headers to be sent in advance.
     target.early?.offer(
       [...encryptionReply(upload.value), ...customerKeyReply(call), ...expiration],
       await predictVersion(bucket, key, s3.rows),

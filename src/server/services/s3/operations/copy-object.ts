@@ -36,6 +36,7 @@ import { versionReply } from './shared/object-read.ts';
 
 interface Input {
   readonly source: CopySource;
+  /** The encryption that the request asks for. */
   readonly asked: RequestedEncryption;
   /** If set, these replace the headers and metadata of the source. */
   readonly kept: KeptHeaders | undefined;
@@ -48,7 +49,9 @@ interface Input {
 
 const DIRECTIVE = 'x-amz-metadata-directive';
 const TAG_DIRECTIVE = 'x-amz-tagging-directive';
-/** The same limit as for PutObject. Larger objects must be copied in parts. */
+/**
+ * The maximum size of the source, which is the same as for PutObject. Larger objects must be copied in parts.
+ */
 const SOURCE_MAX = 5 * 1024 ** 3;
 
 /**
@@ -140,6 +143,7 @@ export const copyObject = operation<Input>('CopyObject', {
           checks: {},
           ...(isAlgorithm(checksum) && { checksum }),
           ...choice,
+          // A large copy is slow, so allow the response headers to be sent in advance.
           beforeLargeBody: async (newWrap) =>
             target.early?.offer(
               [
@@ -204,9 +208,9 @@ async function tagsToCopy(
 }
 
 /**
- * Refuses a copy of an object onto itself that changes nothing. S3 accepts it if it specifies a storage
- * class, even the same one, or a version, which is how older versions are restored. S3 skips this check if
- * the bucket's encryption was set explicitly.
+ * Refuses a copy of an object onto itself that changes nothing. S3 accepts such a copy if the request
+ * specifies a storage class, even the same one. It also accepts a source version, because that is how older
+ * versions are restored. S3 skips this check if the bucket's encryption was set explicitly.
  */
 function checkChanges({ source, asked, kept, storageClass, tags }: Input, { name, key }: S3Target): void {
   const changes = kept ?? asked.encryption ?? storageClass ?? source.version ?? tags;

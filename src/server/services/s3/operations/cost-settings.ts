@@ -21,9 +21,12 @@ import type { S3Request } from './shared/request.ts';
 
 type Document = Pick<S3Request, 'head' | 'body'>;
 
-/** AWS's limit for each kind. */
+/** AWS's limit on the number of configurations of each kind. */
 const CONFIGURATIONS_MAX = 1000;
-/** Every call on a bucket reads its row, so each kind is also limited in size. */
+/**
+ * The maximum total size of the configurations of one kind. They are stored in the bucket's database row,
+ * which every call on the bucket reads.
+ */
 const BYTES_MAX = 128 * 1024;
 const PAGE_SIZE = 100;
 

@@ -90,6 +90,7 @@ export const createBucket = operation<Input>('CreateBucket', {
       account: call.account,
       region,
       created: call.time,
+      // The key that encrypts the metadata of the bucket's objects.
       key: await keys.createBucketKey(call.account, { [CONTEXT_KEY]: bucketArn(name) }),
       encryption: { algorithm: 'AES256' },
       hasDefaultEncryption: true,
@@ -114,6 +115,7 @@ const created = (name: string): S3Answer => ({
   headers: ['Location', `/${name}`, 'x-amz-bucket-arn', bucketArn(name)],
 });
 
+/** Answers a request for a bucket that already exists. It succeeds only in the special case of us-east-1. */
 function present(name: string, bucket: BucketRow, input: Input, wanted: Region, call: S3Call): S3Answer {
   const { account, region } = bucket;
   if (account !== call.account) throw bucketExists(name);
@@ -132,7 +134,7 @@ const hasSettings = (bucket: BucketRow, { isLockable, ownership, tags = {} }: In
 
 /**
  * Returns the Region of the new bucket. One endpoint serves all Regions, so the default is the Region of the
- * call. Only a call to us-east-1 may choose another, and us-east-1 itself is not a valid constraint.
+ * call. Only a call to us-east-1 may choose another Region, and us-east-1 itself is not a valid constraint.
  */
 function regionOf(location: string | undefined, call: S3Call): Region {
   const text = regionNamedBy(location, call);

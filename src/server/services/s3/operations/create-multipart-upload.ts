@@ -28,12 +28,13 @@ import { type KeptHeaders, keptHeaders, storageClasses } from './shared/headers.
 
 interface Input {
   readonly asked: RequestedEncryption;
+  /** The headers, user metadata and tags to store with the object. */
   readonly kept: KeptHeaders;
   readonly checksum: UploadChecksum | undefined;
   readonly lock: ObjectLock | undefined;
   /**
-   * Set if `lockholm backup retrieve` starts the upload. The retrieval is checked now, before any part is
-   * stored, because any writer could complete the upload.
+   * Set if `lockholm backup retrieve` starts the upload. The permission to restore the version is checked
+   * now, before any part is stored, because any writer could complete the upload.
    */
   readonly retrieved: Retrieved | undefined;
 }

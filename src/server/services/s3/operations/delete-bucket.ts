@@ -25,16 +25,18 @@ export const deleteBucket = operation('DeleteBucket', {
     // The bucket's encryption key is deleted with it, which would make an object that is hidden by database
     // damage unrecoverable. So the bucket's object counters (tallies) must also show that it is empty.
     const tallies = await rows.tallies(name);
-    // A bucket that was deleted concurrently has no tallies either. The commit reports that conflict.
+    // Refuse while the tallies are being rebuilt, and so are missing. A bucket that was deleted concurrently
+    // has no tallies either, but the commit reports that case as a conflict.
     if (tallies === undefined && (await rows.get(bucketTable, name))?.mac === bucket.mac)
       throw bucketNotCounted(name);
     const tallied = readTallies(tallies ?? []);
-    // An unreadable row may be an object.
+    // `tallied` is undefined if a database row is unreadable. That row may be an object.
     if (tallied === undefined || tallied.versions.some(({ count }) => count > 0))
       throw bucketNotEmpty(name, false);
     const stillEmpty = contentTables.map((table) => table.expectEmpty({ prefix }));
     const uploads = await rows.scan(uploadTable, prefix, { limit: UPLOADS_PER_COMMIT });
     const hasMore = uploads.length === UPLOADS_PER_COMMIT;
+    // Schedule the removal of a migration's records of which versions it has copied.
     const marks = await scheduleDropMarks(rows, bucket, call.time);
     const deletion = call.commit(
       joinChanges(
@@ -48,6 +50,7 @@ export const deleteBucket = operation('DeleteBucket', {
         hasMore ? {} : uploadTable.expectEmpty({ prefix }),
       ),
     );
+    // Keep the bucket's key in memory until no running backup needs it.
     void reclaimer.retainBucket(bucket, deletion).then(() => keys.release(bucket.value.key));
     await deletion;
     reclaimer.runInBackground(async (unpinned) => {

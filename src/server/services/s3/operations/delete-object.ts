@@ -22,6 +22,7 @@ import { requestedVersion } from './shared/object-read.ts';
 
 interface Input extends Omit<Removal, 'key' | 'bypasses'> {
   readonly head: HttpHead;
+  /** Set if a migration is repeating a deletion that happened in the service that it copies from. */
   readonly sourceVersion: SourceVersion | undefined;
 }
 

@@ -33,7 +33,7 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
   versionAction: 's3:DeleteObjectVersion',
   readOnly: false,
   body: 'document',
-  // This fits 1,000 keys of 1,024 bytes. It is tight because the body is read before the signature is
+  // This fits 1,000 keys of 1,024 bytes. The limit is tight because the body is read before the signature is
   // checked.
   bodyLimit: 1.25 * 1024 ** 2,
   headers: { ...checksumHeaders, ...bypassHeaders },

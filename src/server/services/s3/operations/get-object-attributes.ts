@@ -85,7 +85,10 @@ const withoutCount = (checksum: Checksum): Checksum => ({
   value: checksum.value.replace(/-[0-9]+$/, ''),
 });
 
-/** AWS lists the parts only if the object has a composite checksum. */
+/**
+ * Returns the `ObjectParts` element. As on AWS, it lists the parts only if the object has a composite
+ * checksum.
+ */
 function partsXml(
   { max, marker }: Input,
   { parts }: PartList,

@@ -21,6 +21,7 @@ export const getObject = operation<ObjectReadRequest>('GetObject', {
   decode: parseObjectRead,
   run: (question, target, call, s3) =>
     answerObjectRead(question, target, call, s3, async (reply, open) => {
+      // Count the download against the memory budget for reads.
       using counted = countDownload(reply.range.end - reply.range.start);
       const reader = await open(reply.range);
       const headers = [...reply.headers, ...question.checksumReply(reader, reply.range)];

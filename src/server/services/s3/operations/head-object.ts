@@ -9,7 +9,8 @@ import {
 } from './shared/object-read.ts';
 
 /**
- * S3 API reference, "HeadObject". Except under SSE-C, the object key is needed only to return the checksum.
+ * S3 API reference, "HeadObject". Except under SSE-C, it unwraps the object's encryption key only if the
+ * checksum is requested.
  */
 export const headObject = operation<ObjectReadRequest>('HeadObject', {
   method: 'HEAD',

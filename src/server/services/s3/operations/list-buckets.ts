@@ -18,7 +18,7 @@ interface Listed {
   readonly created: number;
 }
 const MAX_PAGE_SIZE = 10_000;
-/** The number of rows per read. */
+/** The number of database rows per read. */
 const PAGE = 500;
 
 /** S3 API reference, "ListBuckets". */
@@ -77,6 +77,7 @@ export const listBuckets = operation<Input>('ListBuckets', {
   },
 });
 
+/** Decodes a continuation token into the name of the last bucket that was listed. */
 function tokenOf(token: string | undefined): string | undefined {
   if (token === undefined || token === '') return undefined;
   const name = Buffer.from(token, 'base64url').toString('utf8');

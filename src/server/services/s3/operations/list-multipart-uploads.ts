@@ -55,6 +55,7 @@ export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
         CommonPrefixes.push({ Prefix: encode(name) });
         continue;
       }
+      // A damaged database row has no value, so its upload is listed with defaults.
       const { checksum, created = 0, initiator = owner.ID } = row.value ?? {};
       const { key, id } = parseUploadName(name);
       Upload.push({

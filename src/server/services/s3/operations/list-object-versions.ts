@@ -35,7 +35,7 @@ import { parseVersionId } from './shared/object-read.ts';
 
 interface Input extends ListParameters {
   readonly keyMarker: string;
-  /** Empty for none. */
+  /** Empty if the request has no version marker. */
   readonly versionMarker: string;
   /** Whether to include each version's migration details, which is a Lockholm extension. */
   readonly showsSources: boolean;
@@ -143,7 +143,9 @@ const sourceXml = (row: VersionRow): XmlElement => ({
   Exposure: isMarker(row) ? undefined : row.exposures?.map(({ source, time }) => `${source}=${time}`),
 });
 
-/** The number of rows per read if there is a delimiter. It is low because many rows may be skipped. */
+/**
+ * The number of database rows per read if there is a delimiter. It is low because many rows may be skipped.
+ */
 const PAGE_OF_PREFIXES = 50;
 
 async function list(input: Input, bucket: StoredBucket, rows: VersionRows): Promise<Listing> {
@@ -166,8 +168,8 @@ async function list(input: Input, bucket: StoredBucket, rows: VersionRows): Prom
     if (next === undefined) return { entries, truncated: false };
     const common = commonPrefix(next.key, prefix, delimiter);
     if (common !== undefined) reader.skip(common);
-    // `skip` does not always pass keys in which U+10FFFF follows the prefix, so the same prefix may appear
-    // again.
+    // Ignore a common prefix that was already listed. It can reappear, because `skip` does not always pass
+    // keys in which U+10FFFF follows the prefix.
     if (common !== undefined && (common === passed || common === entries.at(-1))) continue;
     if (!size.admit(common ?? next.key)) return { entries, truncated: true };
     entries.push(common ?? next);

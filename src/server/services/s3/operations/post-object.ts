@@ -4,10 +4,12 @@ import { operation, type S3Answer } from '../operation.ts';
 import { putObject } from './put-object.ts';
 
 interface Input {
+  /** The decoded input of PutObject. */
   readonly put: unknown;
   readonly form: ReadonlyMap<string, string>;
   /** The address of the bucket as the client used it: by path or by host name. */
   readonly address: string;
+  /** Whether a proxy reports, in X-Forwarded-Proto, that the client used TLS. */
   readonly isForwardedTls: boolean;
 }
 
@@ -38,6 +40,7 @@ export const postObject = operation<Input>('PostObject', {
   async run({ put, form, address, isForwardedTls }, target, call, s3) {
     const stored = await putObject.run(put, target, call, s3);
     const { name, key } = target;
+    // The ETag is the value of PutObject's first response header.
     const [, etag = ''] = stored.headers ?? [];
     const location = `${isForwardedTls ? 'https' : s3.scheme}://${address}/${encodeURIComponent(key)}`;
     const redirect = redirectTo(form, { bucket: name, key, etag });

@@ -3,7 +3,10 @@ import type { PublicAccessBlock } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 import { accountOperation, PUBLIC_ACCESS_BLOCK } from './shared/account-operation.ts';
 
-/** S3 Control API reference, "PutPublicAccessBlock". Clients send no checksum. */
+/**
+ * S3 Control API reference, "PutPublicAccessBlock". The body's checksum is not verified, because clients send
+ * none.
+ */
 export const putAccountPublicAccessBlock = operation<PublicAccessBlock>('PutAccountPublicAccessBlock', {
   method: 'PUT',
   ...accountOperation(PUBLIC_ACCESS_BLOCK),

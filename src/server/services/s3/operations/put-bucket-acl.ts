@@ -5,7 +5,7 @@ import { operation } from '../operation.ts';
 
 /**
  * S3 API reference, "PutBucketAcl". It changes nothing, because it accepts only the ACL that every bucket
- * has.
+ * has: full control for the owner.
  */
 export const putBucketAcl = operation<RequestedAcl>('PutBucketAcl', {
   method: 'PUT',

@@ -24,8 +24,8 @@ export const putBucketPolicy = operation<Input>('PutBucketPolicy', {
     checkDocument(head, body, 'optional');
     const bucket = assertDefined(target.bucket, 'bucket');
     const policy = await validateBucketPolicy(body.toString(), bucket, call, s3);
-    // Log the policy with unique ids too. A restore needs them, because a name may belong to another user or
-    // role in the backup.
+    // Also log the stored policy, in which unique ids replace the ARNs of users and roles. A restore needs
+    // those ids, because a name may belong to another user or role in the backup.
     if (policy !== body.toString()) call.record.additionalEventData = { storedPolicy: policy };
     await changeBucket(target, { policy }, call);
     return { status: 204 };

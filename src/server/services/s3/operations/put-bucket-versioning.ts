@@ -17,7 +17,7 @@ interface Input {
 
 /**
  * S3 API reference, "PutBucketVersioning". A concurrent write cannot commit under the previous setting,
- * because its commit is conditional on the bucket's row.
+ * because its commit is conditional on the bucket's database row.
  */
 export const putBucketVersioning = operation<Input>('PutBucketVersioning', {
   method: 'PUT',

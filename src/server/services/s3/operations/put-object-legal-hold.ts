@@ -43,6 +43,7 @@ export const putObjectLegalHold = operation<Input>('PutObjectLegalHold', {
         const lock = { ...value.lock, hold };
         call.record.additionalEventData = {
           versionId: versionIdOf(value),
+          // The unique id of the content. It identifies the version even if the version id `null` is reused.
           generation: value.generation,
           objectLock: lockFacts(lock),
         };

@@ -17,7 +17,7 @@ interface Input {
 /**
  * S3 API reference, "PutObjectLockConfiguration". Object Lock cannot be disabled once it is enabled. A
  * concurrent write cannot commit with the previous default retention, because its commit is conditional on
- * the bucket's row.
+ * the bucket's database row.
  */
 export const putObjectLockConfiguration = operation<Input>('PutObjectLockConfiguration', {
   method: 'PUT',

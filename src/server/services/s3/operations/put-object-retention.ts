@@ -55,6 +55,7 @@ export const putObjectRetention = operation<Input>('PutObjectRetention', {
       const lock = { ...hold, ...(retention && { retention }) };
       call.record.additionalEventData = {
         versionId: versionIdOf(value),
+        // The unique id of the content. It identifies the version even if the version id `null` is reused.
         generation: value.generation,
         objectLock: lockFacts(lock),
       };

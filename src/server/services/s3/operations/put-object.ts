@@ -34,20 +34,27 @@ interface Input {
   readonly payload: Payload;
   readonly checks: BodyChecks;
   readonly asked: RequestedEncryption;
+  /** The headers, user metadata and tags to store with the object. */
   readonly kept: KeptHeaders;
   readonly conditions: WriteConditions;
   readonly lock: ObjectLock | undefined;
+  /** The original's id and date, if the write copies a version from another service or from the backup. */
   readonly sourceVersion: SourceVersion | undefined;
   /**
-   * Whether this is a form upload. S3 does not document that forms need a digest under Object Lock, so they
-   * do not.
+   * Whether this is a form upload. A form needs no digest under Object Lock, because S3 documents no such
+   * requirement.
    */
   readonly isForm: boolean;
+  /**
+   * Whether the write is part of bulk work, such as a migration. It is then refused if the backup lacks
+   * space.
+   */
   readonly isBulk: boolean;
 }
 
 /**
- * A migration's write of more than this size is checked before its body is read, as well as at the commit.
+ * If a migration writes more than this many bytes, the check for a duplicate or conflicting version runs
+ * before its body is read, as well as at the commit.
  */
 const LARGE_BODY = 1024 ** 2;
 

@@ -14,8 +14,10 @@ import { operation, type S3Operation } from '../operation.ts';
 
 interface RefusedSetting {
   readonly name: string;
+  /** The query parameter that selects the operation. */
   readonly marker: string;
   readonly action: S3Operation['action'];
+  /** The name of the XML document's root element. */
   readonly root: string;
   /** The elements of the document, each with its only accepted value, or undefined if none is accepted. */
   readonly members: Readonly<Record<string, string | undefined>>;

@@ -21,7 +21,10 @@ import { type BucketEncryption, bucketTable } from '../model/rows.ts';
 import { operation, type S3Answer } from '../operation.ts';
 import { textParameter } from './shared/list-reply.ts';
 
-/** Where a page starts. Uploads come first, so that one that is completed meanwhile is found as a version. */
+/**
+ * Where a page starts. Uploads come first, so that an upload that is completed meanwhile is found later as a
+ * version.
+ */
 type Position =
   | { readonly at: 'default key' }
   | { readonly at: 'uploads'; readonly after: string }
@@ -117,7 +120,7 @@ async function rekeyPage(rekey: Rekey, position: Position): Promise<Page> {
 }
 
 /**
- * Records the pass in the bucket's row, where writes in progress will see it
+ * Records the pass in the bucket's database row, where writes in progress will see it
  * (model/rekey/superseded-write.ts). If the whole bucket moves to a key, the same commit makes that key the
  * default, so that new objects use it too.
  *
@@ -143,8 +146,8 @@ async function findDestination({ bucket, keyId, prefix, may, call, s3 }: Rekey):
   const arn = bucket.value.encryption.bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, `${prefix}*`);
   const context = contextOf(arn, undefined);
   if (prefix === '') return (await s3.keys.currentMaterial(call, keyId, context)).keyArn;
-  // A recorded move makes concurrent uploads retry, so record it only if the caller is allowed to move
-  // objects.
+  // A recorded move makes concurrent uploads retry, so return a key to record only if the caller is allowed
+  // to move objects.
   return (await may('s3:PutEncryptionConfiguration')) ? s3.findKeyArn(call, keyId, context) : undefined;
 }
 
@@ -166,7 +169,7 @@ function answer({ results, next, defaultKey }: Page): S3Answer {
   const left = results.flatMap(({ key, versionId, uploadId, outcome }) =>
     outcome instanceof Obstacle
       ? {
-          // XML cannot carry every character of a key.
+          // Percent-encode the object's name, because XML cannot carry every character.
           Key: encodeURIComponent(key),
           ...(versionId !== undefined && { VersionId: versionId }),
           ...(uploadId !== undefined && { UploadId: uploadId }),

@@ -11,6 +11,7 @@ import { operation, type S3Operation } from '../operation.ts';
 
 interface Setting {
   readonly name: string;
+  /** The query parameter that selects the operation. */
   readonly marker: string;
   /** The query parameter that selects one of several configurations. */
   readonly requires?: 'id';
@@ -18,6 +19,7 @@ interface Setting {
   readonly action: S3Operation['action'];
   readonly answer: Answer;
 }
+/** An XML response, or the error that AWS returns if the setting does not exist. */
 type Answer =
   | readonly [root: string, members: XmlElement]
   | { readonly code: string; readonly message: string };

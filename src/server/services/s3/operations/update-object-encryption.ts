@@ -23,7 +23,10 @@ interface Input {
 
 const SSE_KMS = 'SSE-KMS';
 
-/** S3 API reference, "UpdateObjectEncryption". It rewraps the object key and leaves the content untouched. */
+/**
+ * S3 API reference, "UpdateObjectEncryption". It wraps the object's encryption key under another KMS key, and
+ * leaves the content untouched.
+ */
 export const updateObjectEncryption = operation<Input>('UpdateObjectEncryption', {
   method: 'PUT',
   on: 'object',

@@ -17,6 +17,10 @@ interface Input {
   readonly number: number;
   readonly payload: Payload;
   readonly checks: BodyChecks;
+  /**
+   * Whether the upload is part of bulk work, such as a migration. It is then refused if the backup lacks
+   * space.
+   */
   readonly isBulk: boolean;
 }
 

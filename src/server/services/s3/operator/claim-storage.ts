@@ -29,8 +29,8 @@ export const claimStorage = (bucketMaintenance: BucketMaintenance | undefined) =
     async run(_, call) {
       if (bucketMaintenance === undefined)
         throw new ServiceError('NotFoundException', 'This server keeps its objects in its data folder.');
-      // Commit first, which uses up the custodians' approval, because rewriting the ownership marker cannot
-      // be undone.
+      // Commit first, which uses up the approval that this call needs under multi-party approval. The next
+      // step rewrites the bucket's record of its owner, and cannot be undone.
       await call.commit({});
       await bucketMaintenance.takeOver().catch((error: unknown) => {
         throw error instanceof BucketError ? new ServiceError('ConflictException', error.message) : error;

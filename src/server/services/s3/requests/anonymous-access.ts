@@ -49,7 +49,8 @@ export class AnonymousAccess {
   ): Promise<Authenticated> {
     if (name === '' || createsBucket || this.#parts.requestsPerSecond() === 0)
       throw accessDenied('Access Denied');
-    // Overridden response headers could make a browser run an object as a page of the server's origin.
+    // Refuse parameters that override response headers. They could make a browser run an object as a page of
+    // the server's origin.
     if (overrideParameters.some((parameter) => query.has(parameter)))
       throw invalidRequest('Request specific response headers cannot be used for anonymous GET requests.');
     const { rows } = this.#parts;
@@ -58,11 +59,12 @@ export class AnonymousAccess {
     const { value } = bucket;
     const { isOpen, isOpenFor, isPublic } = policyReach(value);
     if (!isOpen || (isPublic && (await isBlocked('RestrictPublicBuckets', value, rows))))
-      // SDKs find the Region of a bucket by an unsigned HeadBucket.
+      // The error includes the Region, because SDKs find the Region of a bucket by an unsigned HeadBucket.
       throw new RestXmlError(403, 'AccessDenied', 'Access Denied', {
         headers: ['x-amz-bucket-region', value.region],
       });
-    // Documents are parsed before authorisation, which is expensive for large ones.
+    // Refuse a request with an XML body now, unless the policy may allow this action. The body would be
+    // parsed before authorisation, which is expensive if it is large.
     if (body === 'document' && !isOpenFor(action) && !isOpenFor(versionAction))
       throw accessDenied('Access Denied');
     if (!this.#take(value.account))

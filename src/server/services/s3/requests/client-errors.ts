@@ -15,8 +15,8 @@ const AFTER_DAMAGE =
   'If the backup has a good copy, the server repairs it, so try again in a minute. Otherwise put the object again.';
 
 /**
- * Maps damaged or missing content to status 422, a failing bucket to 503, a full disk to 507 and an account's
- * limit to 403.
+ * Maps damaged or missing content to status 422, a failing external bucket to 503, a full disk to 507 and an
+ * account's limit to 403.
  */
 export function clientErrorOf(error: ServiceError): ServiceError {
   const { cause } = error;

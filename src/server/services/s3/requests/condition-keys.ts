@@ -38,6 +38,7 @@ const EXISTING_TAG = 's3:existingobjecttag/';
 const SEES_TAGS =
   /^s3:(?:Get|PutObject(?:Version)?(?:Acl|Tagging)|DeleteObject(?:Version)?Tagging|UpdateObjectEncryption|Rekey)/;
 
+/** The values for condition keys that come from the operation's decoded input. */
 interface Requested {
   readonly tags: Tags | undefined;
   readonly bucketTags: Tags | undefined;
@@ -90,7 +91,8 @@ export const conditionsOf =
         return requested().location;
       default: {
         const { bucketTags: added, removedBucketTags: removed } = requested();
-        // Policies see the tags of a bucket only after PutBucketAbac, which is not supported.
+        // Pass no resource tags. On AWS, policies see a bucket's tags only after PutBucketAbac, which is not
+        // supported here.
         return tagCondition(key, { resource: undefined, added, removed });
       }
     }

@@ -37,8 +37,8 @@ const CONDITIONS = ['if-match', 'if-none-match', 'if-unmodified-since'];
 /** Client-defined parameters, which S3 ignores. The AWS SDKs send the operation's name as `x-id`. */
 const OWN = /^x-(?!amz-)/i;
 /**
- * A presigned URL always signs UNSIGNED-PAYLOAD. A hash in its query is refused, because it would not be
- * checked.
+ * A presigned URL always signs UNSIGNED-PAYLOAD instead of the body's hash. A hash in its query is refused,
+ * because it would not be checked.
  */
 const QUERY_HASH = 'x-amz-content-sha256';
 const UNSIGNED = 'UNSIGNED-PAYLOAD';
@@ -98,7 +98,7 @@ function checkPart(query: RequestTarget['query']): void {
  * because `checkSupported` later checks them as headers.
  */
 function isKnown({ method, marker, query, body }: S3Operation, name: string): boolean {
-  // The signature of a form does not cover its query.
+  // A form upload cannot have conditions in its query, because its signature does not cover the query.
   if (QUERY_CONDITIONS.includes(name)) return body !== 'form';
   if (name === marker?.[0] || query?.includes(name) || OWN.test(name)) return true;
   if (PRESIGNED.test(name) || name.startsWith('x-amz-')) return true;
@@ -108,7 +108,10 @@ function isKnown({ method, marker, query, body }: S3Operation, name: string): bo
   return (method === 'GET' || method === 'HEAD') && !readParameters.has(name);
 }
 
-/** The error for Signature Version 2 in a header, or anywhere if it is turned off. */
+/**
+ * The error for Signature Version 2 in a header, which is never accepted. URLs and forms get it too if the
+ * server is configured to refuse that version.
+ */
 export const oldSignature = (): RestXmlError =>
   invalidRequest(
     'The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.',
@@ -119,7 +122,7 @@ const notAllowed = (method: string, what: string): RestXmlError =>
 
 /**
  * Throws for an unsupported `x-amz-...` header or write condition, unless it is known to be harmless.
- * Ignoring one could change the meaning of the request.
+ * Ignoring such a header could change the meaning of the request. `row` is the operation's declaration.
  */
 export function checkSupported(row: S3Operation, { head }: Pick<S3Request, 'head'>): void {
   const supported = headersOf.getOrInsertComputed(row, () => ({ ...commonHeaders, ...row.headers }));

@@ -34,6 +34,7 @@ export class FormReader {
   readonly #delimiter: Buffer;
   /** Bytes that arrived and were not consumed yet. */
   #buffered: Buffer = LINE_END;
+  /** The number of bytes that the fields have used so far. */
   #taken = 0;
   readonly #began = performance.now();
 

@@ -1,6 +1,8 @@
 /**
  * Refuses requests whose host name is ambiguous, because they could reach a different bucket or object than
- * the client intended. platform/api/bucket-host.ts explains how that can happen.
+ * the client intended. platform/api/bucket-host.ts has the details. A virtual-hosted client puts the bucket
+ * in the host name. If the server does not recognise that name, it takes the first segment of the object key
+ * for the bucket.
  */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { HostMeaning, ServerNames } from '../../../platform/api/bucket-host.ts';
@@ -11,7 +13,10 @@ import { isBucketName } from '../model/names.ts';
 import { getBucket } from '../model/rows.ts';
 import { isS3Path } from '../operations/shared/request.ts';
 
-/** A bucket name has at most 63 characters, and a dot follows it. */
+/**
+ * The length of a host name's start that can hold a bucket name: a bucket name has at most 63 characters, and
+ * a dot follows it.
+ */
 const BUCKET_AND_DOT = 64;
 
 /** Throws InvalidRequest if the host name or the path alone shows that the request cannot be served. */
@@ -73,7 +78,7 @@ export async function followNodeNames(names: ServerNames, rows: Rows, feed: Chan
     for (const { value } of nodes) names.addMachine(value.host);
     known = new Set(nodes.map(({ id }) => id));
   };
-  // Every heartbeat changes a row, so reload only when a new node appears.
+  // Every heartbeat of a node changes its database row, so reload only when a new node appears.
   feed.watch(
     nodeTable,
     (changes) => (changes === 'unknown' || changes.some(({ id }) => !known.has(id))) && load(),

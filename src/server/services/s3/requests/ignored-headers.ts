@@ -1,7 +1,7 @@
 /**
- * Headers that clients send but that can safely be ignored. The list comes from the service model and from
- * captured requests, which test/server/services/s3/clients.test.ts replays. All other unsupported headers are
- * refused.
+ * Headers that clients send but that can safely be ignored. The list comes from AWS's model of the S3 API and
+ * from captured requests, which test/server/services/s3/clients.test.ts replays. All other unsupported
+ * headers are refused.
  */
 
 import type { SupportedHeaders } from '../model/s3.ts';

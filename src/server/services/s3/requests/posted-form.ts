@@ -16,7 +16,9 @@ import { FormReader, MAX_FIELDS_SIZE } from './form-reader.ts';
 import { checkPostPolicy, type Fields, type SizeRange } from './post-policy.ts';
 
 const BOUNDARY = /^multipart\/form-data\s*;(?:[^;]*;)*\s*boundary=(?:"([^"]{1,70})"|([^\s;"]{1,70}))/i;
-/** The names are capitalised as in the error for a missing field. */
+/**
+ * The fields of a Signature Version 4 form. The names are capitalised as in the error for a missing field.
+ */
 const signatureFields = ['X-Amz-Algorithm', 'X-Amz-Credential', 'X-Amz-Date', 'X-Amz-Signature', 'policy'];
 const signatureFieldsV2 = ['AWSAccessKeyId', 'Signature', 'policy'];
 const isSignatureField = (name: string): boolean =>
@@ -28,6 +30,7 @@ const NO_TRAILERS: ReadonlyMap<string, string> = new Map();
 export class PostedForm implements Payload {
   readonly trailers = NO_TRAILERS;
   readonly trailer = undefined;
+  /** Whether the file has been read completely, and is within the policy's size limits. */
   verified = false;
   readonly #reader: FormReader;
   readonly #bodyLength: number;

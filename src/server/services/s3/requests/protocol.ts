@@ -60,6 +60,7 @@ import { PostedForm } from './posted-form.ts';
 import { isPresignedV2, parsePresignedV2, withoutSignatureV2 } from './signature-v2.ts';
 
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
+/** Returns the start of a response whose headers are sent before the operation has finished. */
 const openingOf = (headers: readonly string[] | undefined) =>
   headers && { status: 200, headers, contentType: XML_TYPE, requestIdHeaders, body: DECLARATION };
 /** S3's size limit for a single PutObject. */
@@ -96,7 +97,10 @@ export class S3Protocol implements Protocol {
   readonly #rows: Rows;
   readonly #clock: Clock;
   readonly #anonymous: AnonymousAccess;
-  /** The signature seeds of requests with signed chunks, saved during authentication. */
+  /**
+   * For requests whose body comes in signed chunks: the signing key and first signature, saved during
+   * authentication, with which the chunks are verified.
+   */
   readonly #seeds = new WeakMap<HttpHead, NonNullable<Authenticated['chunkSeed']>>();
 
   /** `signatures` MUST verify S3 paths as they were sent, without normalising them. */
@@ -225,7 +229,7 @@ export class S3Protocol implements Protocol {
     return {
       streamed: false,
       bound: this.#boundOf(row),
-      // S3 ignores the body of a GET.
+      // A GET may have a small body, which is ignored as on S3.
       bodyLimit: row.bodyLimit ?? (row.body === 'document' || row.method === 'GET' ? MAX_SHORT_XML : 0),
       payloadHash: () => declared,
       ...(early && { opening: () => openingOf(early.send()) }),

@@ -83,7 +83,9 @@ function checkCovered(
   const isUnsigned = (each = '') => query.has(each) && each !== '' && !signedParameters.includes(each);
   if (on !== 'object' || [marker?.[0], requires, ...read, ...QUERY_CONDITIONS].some(isUnsigned))
     throw needsVersion4(`this ${name} request`);
-  // Programs often sign untrusted file names, and one that ends in `&versionId=...` has the same signature.
+  // Refuse a version id together with a `response-...` parameter. Programs often put untrusted file names in
+  // those parameters, and a name that ends in `&versionId=...` would be signed exactly like a real version
+  // id.
   if (query.has('versionId') && overrideParameters.some((each) => query.has(each)))
     throw needsVersion4('versionId together with response-... parameters');
 }
@@ -92,8 +94,8 @@ function signedQuery({ query }: RequestTarget): string {
   const pairs = signedParameters.flatMap((name) => {
     const value = query.get(name);
     if (value === undefined) return [];
-    // Values are signed unescaped, so the holder of a URL could hide another parameter in one, or whole
-    // signed lines.
+    // Values are signed unescaped, so a value that contains a line break or another signed parameter would
+    // let the holder of a URL read the signature as covering a different request.
     if (value.includes('\n') || signedParameters.some((other) => value.includes(`&${other}`)))
       throw needsVersion4(`this value of ${name}`);
     return value === '' ? name : `${name}=${value}`;

@@ -27,8 +27,8 @@ interface Write {
 }
 
 /**
- * Returns the additional authorisation targets, or none for an ordinary request. `target` is the write's own
- * target.
+ * Returns the additional permission checks (targets), or none for an ordinary request. `target` is the check
+ * for the write itself.
  */
 export function statedTargets(
   head: HttpHead,
@@ -44,8 +44,9 @@ export function statedTargets(
 }
 
 /**
- * Returns the read permissions that a retrieval needs. As for CopyObject, the caller must be allowed to read
- * the version in its original bucket. Otherwise a retrieval into another bucket would bypass a Deny.
+ * Returns the read permissions that a retrieval from the backup needs. As for CopyObject, the caller must be
+ * allowed to read the version in its original bucket. Otherwise a retrieval into another bucket would bypass
+ * a Deny.
  */
 async function readTargets(
   retrieved: Retrieved,
@@ -59,7 +60,8 @@ async function readTargets(
   const retrieval = await requireRetrieval(retrieved, { bucket, key }, call.time, rows);
   const resource = objectArn(retrieval.bucket, key);
   const named = await getBucket(rows, retrieval.bucket);
-  // The name of a deleted bucket can pass to another account.
+  // Use the original bucket only if this account still owns it. The name of a deleted bucket can pass to
+  // another account.
   const from = named?.value.account === account ? named : undefined;
   // The custody report traces copies through this resource in the audit event, even if the source bucket is
   // gone.

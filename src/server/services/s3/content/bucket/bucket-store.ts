@@ -1,10 +1,11 @@
 /**
- * The ContentStore for an external S3 bucket, and its garbage collection.
+ * Stores the encrypted content of objects in an external S3 bucket, and collects unused content as garbage.
+ * Each piece of content has a unique random name, its *generation*.
  *
- * Content that no object refers to is listed in the table `unused-content`. An upload inserts its row before
- * it sends the first byte, and deletes ("adopts") the row in the commit that creates the object. Deleting an
- * object inserts a row again. Garbage collection deletes only content that is listed there, after a grace
- * period (docs/internals/decisions/object-content.md#in-a-bucket).
+ * Content that no object refers to is listed in the database table `unused-content`. An upload inserts its
+ * row before it sends the first byte, and deletes ("adopts") the row in the commit that creates the object.
+ * Deleting an object inserts a row again. Garbage collection deletes only content that is listed there, after
+ * a grace period (docs/internals/decisions/object-content.md#in-a-bucket).
  */
 import type { Clock } from '../../../../../base/clock.ts';
 import { randomBytes, randomUUID } from '../../../../../base/crypto/random.ts';
@@ -85,8 +86,8 @@ export function bucketStore(
         finish: async (sealedManifest) => void (await writer.finish(sealedManifest)),
       };
     },
-    // A row that was restored from a server with folder storage may still refer to a pack. Ignore that,
-    // because the restore has stored the content as a separate object.
+    // A row that was restored from a server with folder storage may still refer to a pack (a file that small
+    // objects share). Ignore that, because the restore has stored the content as a separate object.
     locate: ({ generation }) => bucket.locate(generation),
     rewrite: async ({ generation }) => bucket.sinkFor(generation),
     list: (prefix) => bucket.list(prefix),
@@ -119,7 +120,10 @@ export interface Collection {
    * server is a clone, the original server may need it too.
    */
   readonly graceMs: number;
-  /** When the last ownership dispute (ownership.ts) ended. The grace period restarts at that time. */
+  /**
+   * When the last dispute with a clone over the ownership of the bucket ended (ownership.ts). The grace
+   * period restarts at that time.
+   */
   readonly settled: number;
   /** Called before each batch. The collection stops if the result is false. */
   readonly mayDelete: () => Promise<boolean>;
@@ -140,6 +144,10 @@ export async function collectUnused(collection: Collection): Promise<void> {
   if (due.length > 0) await deleteBatch(due, collection);
 }
 
+/**
+ * Marks the rows, deletes their content, and then deletes the rows. Returns false if the collection must
+ * stop.
+ */
 async function deleteBatch(
   due: readonly Stored<UnusedContent>[],
   { bucket, rows, mayDelete }: Collection,

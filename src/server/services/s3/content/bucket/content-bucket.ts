@@ -37,7 +37,10 @@ export const contentBucketOf = (settings: ObjectSettings): BucketSettings | unde
         proxies: proxiesIn(settings),
       };
 
-/** Returns the generation in a file reference, or undefined if the reference is not to object content. */
+/**
+ * Returns the generation in a database row's reference to a file, or undefined if the reference is not to
+ * object content.
+ */
 export function generationOf({ path, range, generation }: FileRef): string | undefined {
   const name = range === 'whole' ? path.slice(path.lastIndexOf('/') + 1) : generation;
   return path.startsWith('objects/') && GENERATION.test(name ?? '') ? name : undefined;

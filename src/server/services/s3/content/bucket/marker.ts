@@ -1,6 +1,7 @@
 /**
  * The ownership marker: a small JSON object in the external content bucket that identifies the server that
- * owns the prefix. See ownership.ts, and "Marker" in docs/internals/formats/content-bucket.md.
+ * owns the prefix. The server checks it before it deletes content, in case a clone of the server uses the
+ * same prefix. See ownership.ts, and "Marker" in docs/internals/formats/content-bucket.md.
  */
 
 import { randomUUID } from '../../../../../base/crypto/random.ts';
@@ -16,8 +17,8 @@ export interface Marker {
 
 export const MARKER_KEY = 'owner.json';
 /**
- * The file, relative to the data folder, in which a restore saves its marker. A restore cannot write database
- * rows, because it runs without unsealing.
+ * The file, relative to the data folder, in which a restore saves its marker. A restore cannot save the
+ * marker in the database, because it runs without the keys that authenticate rows.
  */
 export const RESTORED_MARKER = `objects/${MARKER_KEY}`;
 /**

@@ -35,8 +35,8 @@ export interface PrefixClaim extends Marker {
 }
 
 /**
- * This server's claim: one row, if content is in a bucket. It is not backed up, so a restored server has no
- * claim.
+ * This server's claim: one row, if object content is stored in an external bucket. It is not backed up, so a
+ * restored server has no claim.
  */
 export const claimTable = defineTable<PrefixClaim>({
   name: 'content-claim',
@@ -51,8 +51,8 @@ export const claimTable = defineTable<PrefixClaim>({
 });
 
 /**
- * The endpoints of all stores that have ever held this server's content. `since` is in milliseconds since the
- * epoch.
+ * The endpoints of all external storage services that have ever held this server's content. `since` is in
+ * milliseconds since the epoch.
  */
 export const contentProviderTable = defineTable<{ readonly since: number }>({
   name: 'content-provider',
@@ -66,6 +66,7 @@ export const contentProviderTable = defineTable<{ readonly since: number }>({
   charges: 'none',
 });
 
+/** The id of the only row in `claimTable`. */
 const CLAIM = 'claim';
 /**
  * The minimum time between two leases. It is a little under an hour, because the hourly timer may fire early.
@@ -169,6 +170,10 @@ export class Ownership {
     await client.put(MARKER_KEY, encodeMarker({ owner, lease: previous }));
   }
 
+  /**
+   * Returns the claim and the marker if they match. If only the lease differs, it marks the prefix as
+   * disputed.
+   */
   async #findOwn(): Promise<{ readonly claim: Stored<PrefixClaim>; readonly found: Marker } | undefined> {
     const { client } = this.#bucket;
     const claim = await this.#claim();

@@ -1,9 +1,9 @@
 /**
  * Reads encrypted content from an external bucket with ranged GET requests.
  *
- * To hide the store's latency, `prefetch` sends a request at once, and several requests can be in flight.
- * Only the first chunk of each response is read ahead. The rest stays in the connection until `fill` needs
- * it, so a large range does not take more memory.
+ * To hide the latency of the external storage service, `prefetch` sends a request at once, and several
+ * requests can be in flight. Only the first chunk of each response is read ahead. The rest stays in the
+ * connection until `fill` needs it, so a large range does not take more memory.
  */
 
 import { release } from '../../../../../base/release-buffer.ts';
@@ -17,6 +17,7 @@ import type { Source } from '../../envelope/sealed-bytes.ts';
 export class RangedSource implements Source {
   readonly #client: BucketClient;
   readonly #key: string;
+  /** The content's unique name, for error messages. */
   readonly #generation: string;
   readonly #downloads = new Set<Download>();
   #isClosed = false;
@@ -46,7 +47,7 @@ export class RangedSource implements Source {
     }
   }
 
-  /** Cancels all requests, and does not wait for the store. */
+  /** Cancels all requests, and does not wait for their responses. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const download of this.#downloads) download.cancel();

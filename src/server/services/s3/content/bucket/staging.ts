@@ -26,8 +26,11 @@ interface StagedPart {
 /** Keeps incomplete parts in memory up to a limit, and spools the rest to unlinked temporary files. */
 export class Staging {
   readonly #folder: string;
+  /** Blocks that are ready for reuse. */
   readonly #idle: Buffer[] = [];
+  /** The memory of all blocks, to distinguish them from other chunks in `recycle`. */
   readonly #blocks = new WeakSet<ArrayBufferLike>();
+  /** How many more blocks the incomplete parts may use. */
   #freeBlocks: number;
 
   constructor(folder: string, memoryBytes: number) {
@@ -108,6 +111,7 @@ export class Staging {
     part.spooled += piece.length;
   }
 
+  /** Yields the part's bytes from memory and then from its file, and leaves the part empty. */
   async *#drain(part: StagedPart): AsyncGenerator<Buffer> {
     for (let block = part.blocks.shift(); block !== undefined; block = part.blocks.shift()) {
       const size = Math.min(BLOCK, part.size);

@@ -19,6 +19,7 @@ const cannedLists = [
 const permissions = ['FULL_CONTROL', 'WRITE', 'WRITE_ACP', 'READ', 'READ_ACP'];
 
 export interface RequestedAcl {
+  /** The name of a predefined ("canned") ACL, such as `private`. */
   readonly canned: string | undefined;
   readonly grants: readonly Grant[];
 }

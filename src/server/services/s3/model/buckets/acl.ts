@@ -1,6 +1,6 @@
 /**
  * Access control lists (ACLs). Every bucket and object has the same ACL, which gives the bucket's owner full
- * control. Any other is refused, even if ownership controls enable ACLs (S3 user guide, "Controlling
+ * control. Any other ACL is refused, even if ownership controls enable ACLs (S3 user guide, "Controlling
  * ownership of objects and disabling ACLs for your bucket").
  */
 
@@ -21,7 +21,10 @@ export const DEFAULT_OWNERSHIP: Ownership = 'BucketOwnerEnforced';
 export const isOwnership = (text: string | undefined): text is Ownership =>
   ownerships.some((each) => each === text);
 
-/** AWS treats a bucket whose ownership controls were deleted as `ObjectWriter`, its original behaviour. */
+/**
+ * Returns the bucket's object ownership setting. AWS treats a bucket whose ownership controls were deleted as
+ * `ObjectWriter`, its original behaviour.
+ */
 export const ownershipOf = ({ ownership }: BucketRow): Ownership =>
   ownership === null ? 'ObjectWriter' : (ownership ?? DEFAULT_OWNERSHIP);
 
@@ -60,6 +63,8 @@ export async function checkAcl(
   rows: Rows,
   isPublicObject: () => Promise<boolean>,
 ): Promise<void> {
+  // `headers` lists what the operation supports. Skip operations that do not list values for `x-amz-acl`,
+  // such as PutBucketAcl, which checks the ACL itself.
   if (headers[ACL] === undefined || headers[ACL] === 'any') return;
   const sent = aclInHeaders(head);
   const asked = sent?.canned === 'public-read' && (await isPublicObject()) ? undefined : sent;

@@ -20,8 +20,8 @@ const MAX_POLICY_BYTES = 20 * 1024;
 const ACTION = /^(?:\*|s3:.+)$/i;
 
 /**
- * Validates a policy and returns it in stored form, with unique ids for users and roles. Throws
- * MalformedPolicy, or AccessDenied if Block Public Access forbids it.
+ * Validates a policy and returns it in stored form, in which unique ids replace the ARNs of users and roles.
+ * Throws MalformedPolicy, or AccessDenied if Block Public Access forbids it.
  */
 export async function validateBucketPolicy(
   text: string,

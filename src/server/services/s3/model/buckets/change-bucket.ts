@@ -5,8 +5,8 @@ import { type BucketRow, bucketTable } from '../rows.ts';
 import type { S3Call, S3Target } from '../s3.ts';
 
 /**
- * Merges `settings` into the target bucket and commits it. Conflicts if the bucket has changed since it was
- * read.
+ * Merges `settings` into the database row of the request's bucket, and commits the row. The commit fails with
+ * a conflict if the bucket has changed since it was read.
  */
 export function changeBucket(
   { bucket }: S3Target,

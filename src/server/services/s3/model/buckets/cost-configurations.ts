@@ -1,8 +1,8 @@
 /**
  * Parses a bucket's analytics, Intelligent-Tiering and metrics configurations (S3 API reference,
  * "PutBucketAnalyticsConfiguration" and related operations). They concern only cost and performance on AWS,
- * so they have no effect here. Each is validated, and stored in the bucket's row as the XML elements to
- * return.
+ * so they have no effect here. Each is validated, and stored in the bucket's database row as the XML elements
+ * that the Get operation returns.
  */
 import { malformedXml, type XmlElement, type XmlNode } from '../../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument } from '../../errors.ts';
@@ -15,6 +15,7 @@ export type CostConfigurations = { readonly [Kind in ConfigurationKind]?: readon
 
 const ID_MAX = 64;
 const TIER_DAYS_MAX = 730;
+/** The minimum number of days for each archive tier. */
 const leastDays = new Map([
   ['ARCHIVE_ACCESS', 90],
   ['DEEP_ARCHIVE_ACCESS', 180],

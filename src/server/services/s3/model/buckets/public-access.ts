@@ -42,8 +42,8 @@ export const blockOfBucket = ({ publicAccessBlock }: BucketRow): PublicAccessBlo
   publicAccessBlock === undefined ? everythingBlocked : (publicAccessBlock ?? undefined);
 
 /**
- * The settings of an account, or null if they were deleted. The row is kept so that its version keeps
- * increasing.
+ * The settings of an account, or null if they were deleted. The database row is never deleted, so that its
+ * version number keeps increasing.
  */
 export interface AccountBlock {
   readonly settings: PublicAccessBlock | null;
@@ -82,6 +82,7 @@ export async function isBlocked(
   return (await rows.get(accountBlockTable, bucket.account))?.value.settings?.[setting] ?? false;
 }
 
+/** How widely a bucket policy grants access. */
 export interface PolicyReach {
   /**
    * Whether the policy is public as AWS defines it: it grants access that is not limited to fixed accounts,
@@ -94,6 +95,7 @@ export interface PolicyReach {
   readonly isOpenFor: (action: string) => boolean;
 }
 
+/** The classification of recently used policies, by their text. */
 const reaches = new LruCache<PolicyReach & { readonly text: string }>({
   bytes: 32 * MIB,
   sizeOf: compiledSize,

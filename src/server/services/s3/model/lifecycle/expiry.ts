@@ -39,6 +39,7 @@ export async function applies(rule: LifecycleRule, { key, size, tags }: Expirabl
 export interface Expiry {
   /** Milliseconds since the epoch. */
   readonly at: number;
+  /** The id of the lifecycle rule. */
   readonly rule: string;
 }
 

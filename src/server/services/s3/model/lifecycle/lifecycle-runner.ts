@@ -4,8 +4,8 @@
  *
  * These deletions cannot be undone, and clients keep writing during a run. So a run first scans for what is
  * due, and then expires it in batches. Each batch rereads the bucket and its objects: an object that was
- * overwritten is skipped, and if the rules have changed, so is the whole batch. No run starts while the clock
- * may be wrong. A damaged row prevents expiry only for the versions of the same object key.
+ * overwritten is skipped, and the whole batch is skipped if the rules have changed. No run starts while the
+ * clock may be wrong. A damaged database row prevents expiry only for the versions of the same object key.
  */
 
 import { type Clock, DAY_MS } from '../../../../../base/clock.ts';
@@ -59,8 +59,11 @@ export interface LifecycleEvent {
 export interface LifecycleParts {
   readonly s3: S3;
   readonly clock: Clock;
-  /** If it aborts, the run stops before the next bucket. */
+  /** If the signal aborts, the run stops before the next bucket. */
   readonly signal?: AbortSignal;
+  /**
+   * Whether an account is suspended. Its objects then do not expire, because it could not change its rules.
+   */
   readonly isSuspended: BackupView['isSuspended'];
   /** Returns false while the clock may be wrong, or the database may be behind its backup repository. */
   readonly mayDestroy: (now: number) => Promise<boolean>;
@@ -121,6 +124,7 @@ interface Due {
 /** The number of versions to expire per commit. */
 const BATCH = 50;
 
+/** One application of the lifecycle rules to one bucket. */
 class BucketRun {
   readonly #parts: LifecycleParts;
   readonly #bucket: StoredBucket;
@@ -198,8 +202,8 @@ class BucketRun {
   }
 
   /**
-   * Returns the id of a rule that expires the noncurrent version now. See `Noncurrent` for `since` and
-   * `newer`.
+   * Returns the id of a rule that expires the noncurrent version now. `since` is when the version became
+   * noncurrent, and `newer` is the number of newer noncurrent versions.
    */
   async #ruleFor(key: string, row: StoredVersion, since: number, newer: number): Promise<string | undefined> {
     const version = this.#expirable(key, row);
@@ -302,7 +306,8 @@ class BucketRun {
   async #expire(due: readonly Due[]): Promise<void> {
     const { s3, commit } = this.#parts;
     const bucket = await getBucket(s3.rows, this.#bucket.id);
-    // The owner may have corrected the rules. The next run uses the new ones.
+    // Skip the batch if the bucket's row (and so its MAC) has changed, because the owner may have corrected
+    // the rules. The next run uses the new ones.
     if (bucket?.mac !== this.#bucket.mac) return;
     const changes: VersionChange[] = [];
     const ended: Due[] = [];
@@ -321,7 +326,10 @@ class BucketRun {
     await commitVersions(changes, {}, bucket, { commit: (change) => commit(bucket, facts, change) }, s3);
   }
 
-  /** Returns the change of one key, or undefined if none of its versions is still as it was read. */
+  /**
+   * Returns the change that expires the due versions of one object key, or undefined if all of them have
+   * changed since the scan.
+   */
   async #prepare(bucket: StoredBucket, key: string, due: readonly Due[]) {
     const change = await VersionChange.begin(bucket, key, this.#parts.s3.rows);
     const found: Due[] = [];

@@ -14,8 +14,9 @@ interface LifecycleFilter {
   readonly prefix?: string;
   readonly tags?: Tags;
   /**
-   * The order in which the client listed the tags, if there are several. The stored row sorts `tags`, but
-   * Terraform waits until it reads them back in its own order. Rules stored by 0.3.0 lack this member.
+   * The order in which the client listed the tags, if there are several. It is needed because the database
+   * sorts `tags`, and Terraform waits until it reads the tags back in its own order. Rules stored by release
+   * 0.3.0 lack this member.
    */
   readonly tagOrder?: readonly string[];
   /** The object must be larger than `over` bytes and smaller than `under` bytes. */
@@ -58,6 +59,7 @@ export const MINIMUM_SIZE = 'x-amz-transition-default-minimum-object-size';
 const RULES_MAX = 1000;
 const ID_MAX = 255;
 const NEWER_MAX = 100;
+/** The XML elements for transitions between storage classes. */
 const TRANSITIONS = ['Transition', 'NoncurrentVersionTransition'];
 
 /** Parses the body of PutBucketLifecycleConfiguration. Throws ServiceError for invalid rules. */

@@ -1,5 +1,6 @@
 /**
- * Records the lifecycle runs that scanned many rows, so that a restart does not repeat them on the same day.
+ * A bucket's S3 lifecycle rules are applied in one run each day. This file records the runs that scanned many
+ * database rows, so that a server restart does not repeat them on the same day.
  */
 
 import { ignoreConflict } from '../../../../platform/database/conflict.ts';
@@ -13,8 +14,8 @@ import { defineTable, untypedTable } from '../../../../platform/database/table.t
 export const LONG_RUN_ROWS = 1000;
 
 /**
- * The last long run of each bucket, by bucket name. `state` identifies the version of the bucket's row and
- * the day.
+ * The last long run of each bucket, by bucket name. `day` counts days since the epoch. `state` identifies the
+ * version of the bucket's row and the day.
  */
 export const longRunTable = defineTable<{ readonly day: number; readonly state: string }>({
   ...untypedTable('lifecycle-run'),

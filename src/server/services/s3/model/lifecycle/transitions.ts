@@ -11,12 +11,13 @@ export type Due = { readonly days: number } | { readonly date: number };
 
 export type Transition = Due & {
   readonly storageClass: string;
-  /** The number of most recent noncurrent versions that are exempt. */
+  /** The number of most recent noncurrent versions to which the transition does not apply. */
   readonly newer?: number;
 };
 
 /** The storage classes in the order in which an object can pass through them. */
 const classes = ['STANDARD_IA', 'INTELLIGENT_TIERING', 'ONEZONE_IA', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'];
+/** The minimum age for a transition to an infrequent-access class. */
 const INFREQUENT_ACCESS_DAYS = 30;
 
 const timeOf = (due: Due): number => ('days' in due ? due.days : due.date);

@@ -14,16 +14,19 @@ export interface Noncurrent {
   readonly newer: number;
 }
 
-/** Returns when a version made its predecessor noncurrent. */
+/**
+ * Returns when a version made its predecessor noncurrent. A migrated version may state an earlier time than
+ * that of its write (`stated.since`).
+ */
 const displacedAt = ({ stated, modified }: VersionRow): number => stated?.since ?? modified;
 
 /**
- * Orders the versions of one key. Rows arrive with the `null` version first, then the others from newest to
- * oldest.
+ * Orders the versions of one object key. Their database rows arrive with the `null` version (written without
+ * versioning) first, then the others from newest to oldest.
  */
 export class History {
   readonly key: string;
-  /** The newest version, if it is not in table `object`: a delete marker. */
+  /** The newest version, if it is a delete marker. */
   top: StoredVersion | undefined;
   /**
    * The number of versions that are kept, not counting `top`. The caller adds those that it does not expire.

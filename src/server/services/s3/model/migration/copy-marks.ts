@@ -2,9 +2,9 @@
  * Makes it safe to repeat the copying of object versions during a migration from another S3 service, the
  * "source" (docs/internals/decisions/migration.md).
  *
- * Each object key has a copy mark: a row that identifies the last version that was copied from the source.
- * The mark is written in the same commit as that version, and remains if the version is deleted. Two rules
- * apply to a new copy:
+ * Each object key has a copy mark: a database row that identifies the last version that was copied from the
+ * source. The mark is written in the same commit as that version, and remains if the version is deleted. Two
+ * rules apply to a new copy:
  * - The request must state the marked version as its predecessor. An interrupted or concurrent migration
  *   therefore cannot add a version twice, or bring back a version that was deleted here.
  * - The marked version must still be the newest. A copy therefore never replaces or hides what an application
@@ -66,6 +66,7 @@ async function readMark(rows: Rows, bucket: StoredBucket, key: string) {
   };
 }
 
+/** Whether the marked version is still the newest. Without a mark, the key must have no versions. */
 const isIntact = (mark: CopyMark | undefined, newest: VersionRow | undefined): boolean =>
   mark === undefined ? newest === undefined : newest?.stated?.version === mark.version;
 
@@ -92,7 +93,8 @@ export async function describeCopy(rows: Rows, bucket: StoredBucket, key: string
  * Checks that a version may be copied from the source.
  *
  * @param now The real time of the write, in milliseconds since the epoch.
- * @returns The `stated` member for the new version's row, and the change that advances the copy mark.
+ * @returns The source's id and date for the new version's row (`stated`), and the change that advances the
+ * copy mark.
  * @throws SourceVersionExists, ChangedSinceCopy or BucketCutOver.
  */
 export async function prepareCopy(
@@ -120,8 +122,9 @@ export async function prepareCopy(
   if (mark?.version !== after || mark?.version === version) throw sourceVersionExists(key);
   if (!isIntact(mark, newest)) throw changedSinceCopy(key);
   const date = Math.min(given, now);
-  // If the bucket has lifecycle rules, omit `since`. A backdated time would make the previous version expire
-  // sooner than it would after an ordinary write.
+  // If the bucket has lifecycle rules, omit `since`, the time at which the previous version became
+  // noncurrent. A backdated time would make the previous version expire sooner than it would after an
+  // ordinary write.
   const since =
     newest === undefined || bucket.value.lifecycle !== undefined
       ? undefined
@@ -135,7 +138,8 @@ export async function prepareCopy(
 }
 
 /**
- * Returns a commit condition that the bucket is not cut over. Rejects with BucketCutOver if it already is.
+ * Returns a commit condition that the bucket has not had its cutover. Rejects with BucketCutOver if the
+ * cutover has already happened.
  */
 async function requireMirror(rows: Rows, bucket: StoredBucket, source: string): Promise<RowsChange> {
   const { state, unchanged } = await readCutover(rows, bucket.value.account, source, bucketArn(bucket.id));

@@ -1,8 +1,8 @@
 /**
  * The table in which `lockholm migrate` stores its records (docs/internals/decisions/migration.md). The
  * server interprets only the cutover records, which show whether a resource is still mirrored from its
- * source. The table is defined in the S3 service because every migration write to a bucket checks such a
- * record.
+ * source, the service that it is migrated from. The table is defined in the S3 service because every
+ * migration write to a bucket checks such a record.
  */
 
 import { hash } from 'node:crypto';
@@ -17,7 +17,8 @@ export const migrationRecordTable = defineTable<{ readonly name: string; readonl
   sinceSchema: 15,
   secret: 'none',
   backup: 'sync',
-  // If a cutover record were lost, a resource that is already in use would be mirrored again.
+  // These rows get the integrity protection of rows that authorization depends on. If a cutover record were
+  // lost, a resource that is already in use would be mirrored again.
   isDeciding: true,
   onReset: 'clear',
   token: 'none',

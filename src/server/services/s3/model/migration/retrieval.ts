@@ -3,9 +3,10 @@
  * (docs/internals/decisions/retrieval.md).
  *
  * These writes resemble those of a migration, but have two privileges that a tenant must not be able to
- * claim. They are not recorded as having been exposed to an external source, and they declare the keys that
- * protected the content earlier. Each write therefore needs a retrieval token, which only the operator can
- * obtain. The retrieval's row records the bucket that the versions came from.
+ * claim. Both affect the custody report: the content is not recorded as having been readable by an external
+ * provider, and the write declares which keys protected the content earlier. Each write therefore needs a
+ * retrieval token, a secret that only the operator can obtain. The retrieval's database row records the
+ * bucket that the versions came from.
  */
 
 import { hash } from 'node:crypto';
@@ -48,11 +49,14 @@ export interface VersionHistory {
   /** The version's id in the backup, unless that is `null`. */
   readonly version?: string;
   /**
-   * `ObjectRow.modified`, if the version id is `null`. It distinguishes the version from a later one with
-   * that id.
+   * When the version was written, in milliseconds since the epoch. Set only if the version id is `null`, to
+   * distinguish the version from a later one with that id.
    */
   readonly modified?: number;
-  /** The version's data key as KMS encrypted it, in base64. `of` has the same meaning as in `Wrap`. */
+  /**
+   * The version's data key as KMS encrypted it, in base64. `of` is set if its encryption context has the
+   * bucket's ARN instead of the object's.
+   */
   readonly wrap?: { readonly keyArn: string; readonly dataKey: string; readonly of?: 'bucket' };
 }
 

@@ -18,7 +18,7 @@ import { invalidArgument } from '../../errors.ts';
 import type { SupportedHeaders } from '../s3.ts';
 import { type Retrieved, requestedRetrieval } from './retrieval.ts';
 
-/** The facts that a request states about the version that it copies. */
+/** What a request states about the version that it copies. */
 export interface SourceVersion {
   readonly source: string;
   /** The id of the version at the source. */
@@ -30,8 +30,8 @@ export interface SourceVersion {
   /** The earlier sources that have held the content, if it was migrated before. */
   readonly exposures: readonly Exposure[];
   /**
-   * Set if the version is retrieved from the backup. The backup is not recorded as an exposure of the
-   * content.
+   * Set if the version is retrieved from the backup. Unlike a source, the backup is not recorded as an
+   * external party that has held the content.
    */
   readonly retrieved: Retrieved | undefined;
 }
@@ -44,6 +44,7 @@ const ISO_DATE = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{1,9})?(?:Z|[+-]\d\d:\d\
 
 export const sourceVersionHeaders: SupportedHeaders = Object.fromEntries(NAMES.map((name) => [name, 'any']));
 
+/** Whether the request has any of the headers. */
 const isStating = (head: HttpHead): boolean => NAMES.some((name) => head.get(name) !== undefined);
 
 /** Parses the headers. Returns undefined if the request has none of them. Throws InvalidArgument. */
@@ -93,7 +94,8 @@ function toExposures(text: string): readonly Exposure[] | undefined {
 
 /**
  * Returns the additional permission that a request with any of these headers needs. The bucket policy is left
- * out of the target, so that only the administrators of the bucket's account can grant the permission.
+ * out of this permission check, so that only the administrators of the bucket's account can grant the
+ * permission.
  */
 export const sourceVersionTargets = (
   head: HttpHead,

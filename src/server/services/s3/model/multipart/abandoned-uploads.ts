@@ -17,9 +17,11 @@ import { dropUploadsOfDeletedBuckets } from './deleted-buckets.ts';
 import { type StoredUpload, uploadTable } from './upload-rows.ts';
 import { type DropParts, dropEndedParts, dropParts } from './uploads.ts';
 
+/** The dependencies of the job that removes abandoned uploads. */
 export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<DropParts, 'content'> {
   readonly deletionGuard: DeletionGuard;
   readonly clock: Clock;
+  /** Whether an account is suspended. The uploads of a suspended account are kept. */
   readonly isSuspended: BackupView['isSuspended'];
   /** The age in days at which uploads are removed, or 0 to keep them. It is read again for each run. */
   readonly days: number;

@@ -4,6 +4,7 @@
  */
 import { type Algorithm, type CrcParameters, crcs } from '../../content/digests.ts';
 
+/** The width and polynomial of each CRC algorithm. */
 const fields: Readonly<Partial<Record<Algorithm, CrcParameters>>> = crcs;
 /** Whether the algorithm is a CRC, which `combineCrcs` requires. */
 export const canCombine = (algorithm: Algorithm): boolean => fields[algorithm] !== undefined;
@@ -32,6 +33,7 @@ export function combineCrcs(algorithm: Algorithm, pieces: readonly Piece[]): Buf
   return Buffer.from(sum.toString(16).padStart(field.bits / 4, '0'), 'hex');
 }
 
+/** Multiplies two polynomials modulo the CRC's polynomial. Bits are reflected: the highest bit is x^0. */
 function multiply(a: bigint, b: bigint, { bits, polynomial }: CrcParameters): bigint {
   let product = 0n;
   let factor = b;

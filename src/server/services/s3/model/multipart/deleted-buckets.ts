@@ -20,7 +20,7 @@ export const UPLOADS_PER_COMMIT = 500;
 
 /**
  * Deletes the uploads of the deleted bucket `name`, and their parts. It stops if a bucket with that name
- * exists.
+ * exists. `checkOpen` throws if the server is shutting down.
  */
 export async function dropUploadsOfDeletedBucket(
   name: string,

@@ -40,10 +40,13 @@ export interface JoinRequest {
   /** The size that the client declares for the whole object. */
   readonly size: number | undefined;
   readonly checksum: Checksum | undefined;
+  /** The checksum type that the client declares. */
   readonly type: string | undefined;
 }
 
+/** The object that results from joining the parts, before it is committed. */
 export interface Joined {
+  /** The stored part list. */
   readonly written: WrittenContent;
   readonly parts: ObjectParts;
   readonly size: number;
@@ -51,8 +54,8 @@ export interface Joined {
   readonly checksum: Checksum | undefined;
   readonly upload: StoredUpload;
   /**
-   * The rows of the parts. The commit MUST delete them, so that it conflicts if a part has been replaced
-   * since it was read.
+   * The database rows of the parts. The commit MUST delete them, so that it conflicts if a part has been
+   * replaced since it was read.
    */
   readonly unchanged: readonly StoredPart[];
 }
@@ -124,7 +127,10 @@ export interface WrittenPartList {
   readonly members: Pick<ObjectParts, 'bucketKey' | 'list'>;
 }
 
-/** Writes an encoded part list under the newest bucket key. It takes ownership of `list`. */
+/**
+ * Writes an encoded part list under the newest of the bucket's keys for metadata. `generation` is the unique
+ * name for the list. It takes ownership of `list`.
+ */
 export async function writePartList(
   list: Buffer,
   generation: string,
@@ -245,6 +251,7 @@ function checksumOf(
   return { algorithm, type, value: `${digest.digest().toString('base64')}-${parts.length}` };
 }
 
+/** Checks the checksum and the checksum type that the client declares for the whole object. */
 function checkWhole(
   { checksum: given, type }: JoinRequest,
   named: UploadChecksum | undefined,

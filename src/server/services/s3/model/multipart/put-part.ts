@@ -17,6 +17,7 @@ import { type PartRow, partTable, type StoredUpload, uploadTable } from './uploa
 import { hasOwnMetadataKey, keptAlgorithm, ownMetadataKey, partRowId, requireUpload } from './uploads.ts';
 
 export interface PartToPut {
+  /** For UploadPartCopy: the keys and providers that the source's content has been exposed to. */
   readonly copied?: CopiedFrom;
   readonly upload: StoredUpload;
   readonly number: number;
@@ -37,7 +38,9 @@ export async function putPart(
 ): Promise<PartMetadata> {
   const { wrap, checksum: asked } = upload.value;
   using reservation = await reserveSpace(assertDefined(bucket, 'bucket'), payload.length, s3);
+  // As on S3, the ETag is the MD5 of the plaintext only under SSE-S3.
   const hasMd5Etag = wrap.by === 's3-root';
+  // The unique name under which the part's content is stored.
   const generation = s3.content.newName();
   const binding = bindingOf(name, key, generation);
   const kept = keptAlgorithm(upload);
@@ -67,8 +70,8 @@ export async function putPart(
     s3.content.confirm(generation);
     s3.backupSpace.count(backupBytesOf(value.size));
   } catch (error) {
-    // After any other error the commit may have succeeded, so the file is left to the sweep at the next
-    // start.
+    // After any other error the commit may have succeeded, so the file is kept. If no row refers to it, the
+    // server's next startup removes it.
     if (isRefusedCommit(error)) s3.content.remove([generation]);
     throw error;
   }
@@ -76,8 +79,8 @@ export async function putPart(
 }
 
 /**
- * Commits a part's row, replacing any part with the same number. Rejects with NoSuchUpload if the upload has
- * been completed or aborted in the meantime.
+ * Commits a part's database row, replacing any part with the same number. Rejects with NoSuchUpload if the
+ * upload has been completed or aborted in the meantime.
  */
 async function replacePart(
   value: PartRow,
@@ -90,7 +93,8 @@ async function replacePart(
   const id = partRowId(upload.id, number);
   const old = await retryConflicts(async () => {
     const open = await requireUpload(target, upload.id.slice(-32), s3.rows);
-    // A re-encryption of the bucket has replaced the key that this part was encrypted with.
+    // If the upload's row has changed, a re-encryption has replaced the key that this part was encrypted
+    // with. The error makes the client send the part again.
     if (open.mac !== upload.mac) throw superseded();
     const stored = await s3.rows.get(partTable, id);
     const content = joinChanges(

@@ -22,7 +22,9 @@ export interface UploadRow {
   readonly existed?: true;
   /** The ARN of the caller that began the upload, or the account id for a root user. Absent if anonymous. */
   readonly initiator?: string;
+  /** The wrapped object key, which encrypts all parts. */
   readonly wrap: Wrap;
+  /** The object's encrypted metadata, in base64. */
   readonly head: string;
   /** The checksum algorithm and type for the parts and the object, if the client specified them. */
   readonly checksum?: UploadChecksum;
@@ -62,8 +64,9 @@ export function exposureOf({ created, rekeyed = created, wrap }: UploadRow, owne
 }
 
 export interface PartRow extends CopiedFrom {
+  /** The unique name under which the part's content is stored. */
   readonly generation: string;
-  /** See `ObjectRow.gmac`. */
+  /** The checksum of the part's ciphertext, with which damage can be detected without any key. */
   readonly gmac: string;
   readonly size: number;
   readonly modified: number;

@@ -22,8 +22,8 @@ import { bucketKeyOf, openKey } from '../stored-object.ts';
 import { partTable, type StoredPart, type StoredUpload, uploadTable } from './upload-rows.ts';
 
 /**
- * Separates the key from the upload id in a row id. It sorts before all usual characters, so that uploads
- * sort by key.
+ * Separates the object's name (`key`) from the upload id in the id of a database row. It sorts before all
+ * usual characters, so that uploads sort by object name.
  */
 const SEPARATOR = '\u0001';
 const ID = /^[0-9a-f]{32}$/;
@@ -101,8 +101,8 @@ export async function uploadMetadata(
 }
 
 /**
- * Unwraps the object key in order to write a part. The caller erases it. Under SSE-C, throws AccessDenied if
- * the bucket has blocked SSE-C since the upload began.
+ * Unwraps the upload's encryption key (the "object key") in order to write a part. The caller erases it.
+ * Under SSE-C, throws AccessDenied if the bucket has blocked SSE-C since the upload began.
  */
 export function openUpload(
   bucket: StoredBucket,
@@ -133,19 +133,21 @@ export async function openPartMetadataKey(
 
 /**
  * Returns the algorithm of the stored part checksums. An upload that specified none gets the default, which
- * is shown once it is complete. As on S3, there is no default under SSE-C.
+ * is shown once the upload is complete. As on S3, there is no default under SSE-C.
  */
 export const keptAlgorithm = (upload: StoredUpload): Algorithm | undefined =>
   hasOwnMetadataKey(upload) ? undefined : (upload.value.checksum?.algorithm ?? DEFAULT_ALGORITHM);
 
 /**
- * Whether the parts' metadata is encrypted with `ownMetadataKey` instead of the object key. See
- * `openPartMetadataKey`.
+ * Whether the parts' metadata is encrypted with `ownMetadataKey` instead of the object key. That is the case
+ * under SSE-C without checksums.
  */
 export const hasOwnMetadataKey = ({ value }: StoredUpload): boolean =>
   value.wrap.by === 'customer' && value.checksum === undefined;
 
-/** Derives a key for the metadata of the upload's parts from the bucket key. The caller erases it. */
+/**
+ * Derives a key for the metadata of the upload's parts from the bucket's metadata key. The caller erases it.
+ */
 export async function ownMetadataKey(
   bucket: StoredBucket,
   key: string,
@@ -197,7 +199,7 @@ export async function dropParts(upload: string, { rows, content }: DropParts): P
     content.remove(gone);
     return found.length;
   };
-  // `dropEndedParts` may be deleting the same rows.
+  // Retry conflicts, because `dropEndedParts` may be deleting the same rows.
   for (let dropped = PAGE; dropped === PAGE; ) dropped = await retryConflicts(dropPage);
 }
 
@@ -214,7 +216,7 @@ export async function dropEndedParts(
   const ended = new Set(await Array.fromAsync(findMissingUploads(parts.rows, checkOpen)));
   if (ended.size === 0) return;
   // An upload's row is written before its parts, and its id is never reused. So an upload that is missing
-  // from the snapshot has ended.
+  // from this read snapshot of the database has ended.
   await deletionGuard.read(async (snapshot) => {
     for await (const { id } of snapshot.scan(uploadTable)) {
       checkOpen?.();

@@ -1,6 +1,6 @@
 /**
- * Commits one page of a re-encryption (RekeyObjects): switches the rows to their new content, and writes the
- * audit event.
+ * Commits one page (a batch of object versions or uploads) of a re-encryption, Lockholm's RekeyObjects
+ * operation. It switches their database rows to their new content, and writes the audit event.
  */
 
 import type { JsonObject } from '../../../../../base/text/json.ts';
@@ -19,6 +19,7 @@ import type { Rekey } from './planner.ts';
 export interface Replacement {
   /** Identifies the version or upload in the audit log. */
   readonly name: JsonObject;
+  /** The old and the new wrapped object key. */
   readonly from: Wrap;
   readonly to: Wrap;
   readonly content: NewContent;
@@ -44,6 +45,7 @@ export async function commitReplacements(
     storedAt: s3.clock.now(),
   }));
   const distinct = new Map(moves.map((move) => [`${move.takenFrom} ${move.storedUnder}`, move]));
+  // The row changes that protect the new content from garbage collection.
   const adoptions = await Promise.all(replacements.map(({ content }) => content.adopt()));
   const changes = replacements.map(({ change }) => change);
   const before = call.record.additionalEventData;
@@ -53,8 +55,8 @@ export async function commitReplacements(
     await call.commit(joinChanges(bucketTable.expect(bucket), changes, adoptions));
   } catch (error) {
     call.record.additionalEventData = before;
-    // After an indeterminate error, the commit may have succeeded. Keep the content, and let the sweep at the
-    // next start remove whatever is unreferenced.
+    // After an indeterminate error, the commit may have succeeded. Keep the content, and let the server's
+    // next startup remove whatever is unreferenced.
     if (!isRefusedCommit(error)) {
       keep(replacements);
       s3.content.leaveToSweep();

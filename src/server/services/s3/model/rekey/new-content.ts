@@ -51,6 +51,7 @@ const WHILE_THROTTLED = {
  */
 export class NewContent implements Disposable {
   readonly #rekey: Rekey;
+  /** The object's name. */
   readonly #key: string;
   readonly #written: SealedContent[] = [];
   readonly #reservations: Disposable[] = [];
@@ -151,7 +152,7 @@ export class NewContent implements Disposable {
   /** Returns the change that MUST be part of the commit that refers to the content. */
   async adopt(): Promise<RowsChange> {
     const { content } = this.#rekey.s3;
-    // The commit replaces as many bytes as it adds.
+    // Release the reserved storage, because the commit frees as many bytes as it adds.
     this.#endReservations();
     const files = this.#written.filter(({ packed }) => packed === undefined);
     return joinChanges(await Array.fromAsync(files, ({ generation }) => content.adopt(generation)));

@@ -34,14 +34,18 @@ export function toObstacle(error: unknown): Obstacle {
   if (error instanceof Obstacle) return error;
   if (error instanceof AlteredObject || error instanceof MissingObject || isMissingFile(error))
     return new Obstacle('Its content is damaged or missing. Ask the operator to restore it from a backup.');
-  // The error's own message has the account's usage, which differs from one version to the next.
+  // Use a fixed message. The error's own message has the account's usage, which differs from one version to
+  // the next.
   if (error instanceof QuotaError)
     return new Obstacle(`There is no space for a copy of it. ${MORE_SPACE[error.code]}`);
   if (error instanceof ServiceError) return new Obstacle(error.wireMessage ?? error.code);
   throw error;
 }
 
-/** What a page did with a version or an upload. `changed` means that a client's concurrent write won. */
+/**
+ * What a RekeyObjects call did with an object version or a multipart upload. `changed` means that a client's
+ * concurrent write won.
+ */
 export type Outcome = 'rekeyed' | 'unchanged' | 'changed' | Obstacle;
 
 export interface Result {

@@ -4,7 +4,7 @@
  *
  * The owner of a KMS key can destroy the data under it. Moving a version to another key is therefore
  * authorised like a copy followed by the permanent deletion of the original. Moving it to rotated material of
- * the same key does not change that owner, and needs only `s3:RekeyObjects`. Imported material is an
+ * the same key does not change who can destroy it, and needs only `s3:RekeyObjects`. Imported material is an
  * exception: it can be deleted at once, so it is treated as another key.
  *
  * An upload in progress is authorised like the version that it will become. The permission to abort the
@@ -36,6 +36,7 @@ export interface Candidate extends Pick<ObjectRow, 'earlier' | 'lock' | 'modifie
   readonly isUpload: boolean;
   /** Whether an attacker may have unwrapped this upload's key during a compromise that has since ended. */
   readonly isKeyStolen?: boolean;
+  /** The decrypted metadata. */
   readonly head: ObjectMetadata;
   /** The encrypted metadata as it is stored, in base64. */
   readonly sealedMetadata: string;
@@ -57,10 +58,11 @@ export interface Rekey {
   /** The KMS key that all versions move to. If it is absent, each version keeps its key. */
   readonly keyId: string | undefined;
   /**
-   * The backup space that is reserved for this page. Undefined if the caller has chosen not to wait for the
+   * The backup space that is reserved for this call. Undefined if the caller has chosen not to wait for the
    * backup.
    */
   readonly claim: BulkClaim | undefined;
+  /** Tests whether the caller has a permission. */
   readonly may: S3Target['may'];
   readonly call: S3Call;
   readonly s3: S3;
@@ -120,6 +122,9 @@ export class Planner {
     return { encryption: { algorithm, key: material.keyArn, bucketKey }, material };
   }
 
+  /**
+   * Whether the candidate already has the destination's key material, and the newest keys that S3 manages.
+   */
   async #isAt({ wrap, earlier, sealedMetadata }: Candidate, { material }: Destination): Promise<boolean> {
     const { bucket, s3 } = this.#rekey;
     // UpdateObjectEncryption only rewraps the object key, so the holders of the earlier KMS key may still

@@ -2,9 +2,10 @@
  * Keeps a slow write from being stored under an old key after a re-encryption (RekeyObjects) has passed it.
  *
  * A write gets its key before it reads its body, but has no database row until the end. A re-encryption that
- * runs in between cannot find the object, and would wrongly report success. So each re-encryption pass first
- * records itself in the bucket's row, and every write's commit is conditional on that row. Either the write
- * commits first, and the pass finds the object, or the write sees the record and checks its key again.
+ * runs in between cannot find the object, and would wrongly report success. So each pass of a re-encryption
+ * over a bucket first records itself in the bucket's database row, and every write's commit is conditional on
+ * that row. Either the write commits first, and the pass finds the object, or the write sees the record and
+ * checks its key again.
  */
 
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
@@ -16,15 +17,18 @@ import type { Rekeys, StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
 
 /**
- * The maximum number of recorded moves to another key. It is small because every write reads the bucket's
- * row.
+ * The maximum number of recorded *moves*, which are passes that put the objects under a prefix under another
+ * KMS key. It is small because every write reads the bucket's row.
  */
 export const MAX_MOVES = 16;
 /** Prefixes are truncated to this length, which no object key exceeds. */
 const MAX_PREFIX = 1024;
 const NO_REKEYS: Rekeys = { passes: 0, moves: [], forgotten: 0 };
 
-/** Returns the record with one more pass. `keyArn` is the key that the pass moves `prefix` to, if any. */
+/**
+ * Returns the bucket's record of passes, with one more pass. `keyArn` is the KMS key that the pass moves
+ * `prefix` to, if any. `forgotten` is the number of the latest pass whose move was dropped for lack of space.
+ */
 export function withPass(rekeys: Rekeys | undefined, prefix: string, keyArn: string | undefined): Rekeys {
   const { passes, moves, forgotten } = rekeys ?? NO_REKEYS;
   const pass = passes + 1;
@@ -36,6 +40,7 @@ export function withPass(rekeys: Rekeys | undefined, prefix: string, keyArn: str
 
 export interface Write {
   readonly key: string;
+  /** The wrapped encryption key of the new object. */
   readonly wrap: Wrap;
   readonly context: EncryptionChoice['context'];
   /** The bucket as it was when the write began. */

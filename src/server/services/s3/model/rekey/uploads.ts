@@ -1,10 +1,10 @@
 /**
  * Re-encrypts multipart uploads in progress, in such a way that their clients can still complete them.
  *
- * All parts of an upload share one object key, so they must switch to the new key in one commit. If a part
- * arrives while the others are being re-encrypted, that commit conflicts. The new part is then re-encrypted
- * too, and the commit is retried. A part that is still being received during the commit has the old key, so
- * `putPart` rejects it with an error that makes the client send it again.
+ * All parts of an upload share one encryption key, so they must switch to the new key in one commit. If a
+ * part arrives while the others are being re-encrypted, that commit conflicts. The new part is then
+ * re-encrypted too, and the commit is retried. A part that is still being received during the commit has the
+ * old key, so `putPart` rejects it with an error that makes the client send it again.
  */
 
 import { backupBytesOf } from '../../../../../base/aws/bulk-work.ts';
@@ -40,9 +40,11 @@ import { NewContent, type ObjectKeyPair } from './new-content.ts';
 import { type Outcome, type Result, toObstacle } from './obstacle.ts';
 import { type Candidate, type Destination, Planner, type Rekey } from './planner.ts';
 
+/** The maximum number of uploads that one call examines. */
 const MAX_ROWS = 1000;
 /**
- * The maximum number of commit attempts. If new parts keep arriving, the upload is left for the next pass.
+ * The maximum number of commit attempts. If new parts keep arriving, the upload is left for the next
+ * re-encryption of the bucket.
  */
 const MAX_ROUNDS = 4;
 
@@ -93,6 +95,8 @@ async function planUpload(
     key,
     version: undefined,
     isUpload: true,
+    // The key may be stolen if it is older than the latest recovery from a compromise of one of these
+    // accounts.
     isKeyStolen: since < (await findLatestSecuring(s3.rows, accounts)),
     earlier: [],
     modified,
@@ -123,7 +127,7 @@ async function rekeyUpload(planned: Planned, planner: Planner, rekey: Rekey): Pr
     const head = bucketKey
       .sealMetadata(bindingOf(bucket.id, key, uploadId), candidate.head)
       .toString('base64');
-    /** The new rows, by the generation of the old part. */
+    /** The new rows, by the unique content name (generation) of the old part. */
     const encrypted = new Map<string, PartRow>();
     const attempt = async (): Promise<void> => {
       isCommitting = false;

@@ -2,8 +2,8 @@
  * Re-encrypts one page of a bucket's object versions in place (docs/internals/decisions/rekey.md).
  *
  * The re-encrypted content is written under new names, while clients keep reading the old content. One commit
- * then switches all rows of the page, on the condition that they have not changed. A crash at any moment
- * therefore leaves each version intact, under either its old keys or its new ones.
+ * then switches the database rows of all versions in the page, on the condition that they have not changed. A
+ * crash at any moment therefore leaves each version intact, under either its old keys or its new ones.
  *
  * If a client has overwritten or deleted a version in the meantime, its new content is discarded. If only the
  * tags or the lock have changed, or the version has become noncurrent, the commit is retried with the changed
@@ -38,7 +38,9 @@ const MAX_VERSIONS = 200;
 const MAX_BYTES = 256 * 1024 ** 2;
 const CONCURRENCY = 16;
 
-/** The last version of the previous page. */
+/**
+ * The last version of the previous page: its object key (`after`), and its sequence number within that key.
+ */
 export interface VersionPosition {
   readonly after: string;
   readonly order: number;
@@ -54,6 +56,7 @@ interface Planned extends Version {
   readonly destination: Destination;
 }
 
+/** A version whose new content is written, but not committed yet. `old` is the content that it replaces. */
 interface Encrypted extends Planned {
   readonly content: NewContent;
   readonly wrap: Wrap;
@@ -74,7 +77,9 @@ export async function rekeyVersions(rekey: Rekey, from: VersionPosition | undefi
   return { results: page.results, next };
 }
 
-/** An estimate reads no content and no keys, so its pages can be longer. */
+/**
+ * The page size of an estimate. It is larger, because an estimate reads no content and no encryption keys.
+ */
 const MAX_ESTIMATED_ROWS = 10_000;
 
 /** Resolves with the bytes that the backup needs if every version of a page is encrypted again. */
@@ -94,6 +99,7 @@ export async function estimateVersions(
   }
 }
 
+/** Plans, encrypts and commits one page. Disposing of it frees the new content that was not committed. */
 class VersionPage implements Disposable {
   readonly results: Result[] = [];
   readonly #rekey: Rekey;
@@ -145,7 +151,8 @@ class VersionPage implements Disposable {
         try {
           encrypted.push(await this.#encryptVersion(next));
         } catch (error) {
-          // The content of an overwritten or deleted version disappears, which is not damage.
+          // Report no damage if the version was overwritten or deleted, because its content is then meant to
+          // disappear.
           this.#report(next, (await this.#reread(next)) === undefined ? 'changed' : toObstacle(error));
         }
     };
@@ -250,7 +257,8 @@ class VersionPage implements Disposable {
     const { bucket, s3 } = this.#rekey;
     const { place: _, ...kept } = row.value;
     const { generation, gmac, packed } = sealed;
-    // A retry may encrypt different metadata, so each attempt uses a new id, and with it a new derived key.
+    // Encrypt the metadata under a new derived key in each attempt. A retry may encrypt different metadata,
+    // and such a key may be used only once.
     const head = await sealChangedMetadata(bucket, key, candidate.head, s3);
     const value: ObjectRow = {
       ...kept,

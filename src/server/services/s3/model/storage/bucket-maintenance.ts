@@ -1,7 +1,7 @@
 /**
- * Monitors the external bucket that holds object content: whether it is reachable, and whether this server
- * still owns it (content/bucket/ownership.ts). On the leader, it also runs the hourly garbage collection of
- * unused content.
+ * Monitors the external bucket that holds object content: whether it is reachable, and whether this server,
+ * and not a clone of it, still owns it (content/bucket/ownership.ts). On the leader, it also runs the hourly
+ * garbage collection of unused content.
  */
 
 import { DAY_MS } from '../../../../../base/clock.ts';
@@ -24,7 +24,8 @@ export type BucketMaintenanceParts = Pick<Platform, 'rows' | 'clock' | 'guard' |
 
 /**
  * Runs a probe or a garbage collection every few seconds. The public fields are only for monitoring:
- * deletions depend only on the database and on the ownership marker in the bucket.
+ * deletions depend only on the database and on the ownership marker, an object in the bucket that names its
+ * owner.
  */
 export class BucketMaintenance {
   /** Why the last probe or collection failed. */
@@ -60,13 +61,13 @@ export class BucketMaintenance {
   }
 
   /**
-   * Enables garbage collection for this node's term as the leader, and starts a round. Returns a function
-   * that disables the collection again.
+   * Enables garbage collection for as long as this node is the leader (its `term`), and starts a round.
+   * Returns a function that disables the collection again.
    */
   lead(term: Term): () => void {
     this.#term = term;
     this.#nextCollection = 0;
-    // The rounds continue after the term ends, so their timer must not belong to the term.
+    // The rounds continue after the term ends, so start their timer outside the term's asynchronous context.
     void outsideTerm(() => this.start());
     return () => {
       this.#term = undefined;
@@ -83,7 +84,10 @@ export class BucketMaintenance {
     await this.#work;
   }
 
-  /** See `Ownership.takeOver`. */
+  /**
+   * Ends a dispute with a clone in favour of this server, so that garbage collection resumes. Rejects with
+   * BucketError if the marker names another server.
+   */
   takeOver(): Promise<void> {
     const done = this.#work.then(async () => {
       await this.#ownership.takeOver(this.#parts.clock.now());
@@ -103,7 +107,7 @@ export class BucketMaintenance {
       else await this.#verify();
       this.failure = undefined;
     } catch (error) {
-      // Collect in the next round. A collection writes the marker, which shows whether the store accepts
+      // Collect in the next round. A collection writes the marker, which shows whether the bucket accepts
       // writes again.
       this.#nextCollection = 0;
       // Do not report a database outage as a failure of the bucket.
@@ -121,7 +125,7 @@ export class BucketMaintenance {
 
   /**
    * Waits until the backup no longer needs the unused content, and returns whether it may be deleted. Probing
-   * continues meanwhile, because the backup may itself be waiting for this store.
+   * continues meanwhile, because the backup may itself be waiting for this bucket.
    */
   async #waitForBackups(): Promise<boolean> {
     const copied = this.#parts.backup.mayRemove();

@@ -26,7 +26,7 @@ const REASONS = {
 export const backupNotReady = (reason: keyof typeof REASONS): RestXmlError =>
   new RestXmlError(409, BACKUP_NOT_READY, REASONS[reason]);
 
-/** Like `BulkClaim.add`, but throws BackupNotReady. */
+/** Reserves `bytes` of backup space. Throws BackupNotReady unless there is space for `planned` bytes. */
 export function requireBackupSpace(claim: BulkClaim, bytes: number, planned = bytes): void {
   const refusal = claim.add(bytes, planned);
   if (refusal !== undefined) throw backupNotReady(refusal);
@@ -52,6 +52,7 @@ export const claimingBody = (body: Body, claim: BulkClaim): Body => ({
   },
   async *[Symbol.asyncIterator]() {
     let unclaimed = backupBytesOf(body.length);
+    // The bytes that are claimed, but have not been read yet.
     let ahead = 0;
     const claimStep = (): void => {
       const bytes = Math.min(STEP_BYTES, unclaimed);

@@ -1,7 +1,7 @@
 /**
  * Checks at startup that the configured object storage, either the data folder or an external bucket, is
  * where this server's content actually is. On the first start with a bucket, the server claims the bucket's
- * prefix.
+ * prefix: it records a *claim* in the database, and writes a *marker* object with its id to the bucket.
  */
 import { join } from 'node:path';
 import { readFileIfExists } from '../../../../../base/files/durable-file.ts';
@@ -25,8 +25,8 @@ import { contentTables } from '../versions/version-rows.ts';
 const HOW_TO_MOVE = 'To move objects, back up and restore: docs/deployment/external-object-storage.md.';
 
 /**
- * Makes `dropParts` delete only rows. A restore does not copy the content of such parts, so there is none to
- * delete.
+ * Makes `dropParts` delete only database rows. It is used for the parts of uploads that have ended. A restore
+ * does not copy the content of those parts, so there is no content to delete.
  */
 const KEEP_CONTENT = { release: () => ({}), remove: () => undefined, leaveToSweep: () => undefined };
 
@@ -63,6 +63,7 @@ export async function claimBucket(
   now: number,
 ): Promise<void> {
   const claim = (await getClaim(rows))?.value;
+  // `previous` is null until the first marker has been written.
   if (claim === undefined || claim.previous === null) {
     const restored = await restoredMarker(data);
     if (restored === undefined) return claimUnused(bucket, ownership, rows, now);
@@ -100,7 +101,8 @@ async function claimUnused(
   ]);
   if (found.includes(true))
     throw refusal(`The objects of this server are in its data folder. Leave out --objects. ${HOW_TO_MOVE}`);
-  // An earlier start may have been killed after it wrote its marker, or another node may be writing it now.
+  // Finds a claim that is already under way. An earlier server process may have been killed after it wrote
+  // its marker, or another node may be writing it now.
   const findBegun = async (): Promise<Marker | undefined> => {
     const claim = (await getClaim(rows))?.value;
     return claim && (await readMarker(bucket.client))?.owner === claim.owner ? claim : undefined;

@@ -14,8 +14,8 @@ import { type ObjectRow, objectTable } from '../rows.ts';
 import { keyOfVersion, versionsOf, versionTable } from '../versions/version-rows.ts';
 
 /**
- * The number of versions to search for a row that has moved. Damage in older versions is left to the next
- * scrub.
+ * The number of versions to search for an object's database row that has moved to another table. Damage in
+ * older versions is left to the next scrub.
  */
 const RECENT_VERSIONS = 100;
 

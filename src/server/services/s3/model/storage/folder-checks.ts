@@ -1,7 +1,7 @@
 /**
- * Detects an objects folder that does not match the database: it is not mounted, belongs to another server,
- * or comes from another point in time. Garbage collection stops while such an inconsistency exists, because
- * it could delete the only copy of an object.
+ * Detects a folder of object files that does not match the database: the folder is not mounted, belongs to
+ * another server, or comes from another point in time. Garbage collection stops while such an inconsistency
+ * exists, because it could delete the only copy of an object.
  */
 
 import { existsSync } from 'node:fs';
@@ -18,6 +18,7 @@ import { s3RootTable } from '../../envelope/s3-root.ts';
 import { contentTables, isObject } from '../versions/version-rows.ts';
 import type { ContentRow } from './content-rows.ts';
 
+/** The number of objects per database table whose files are checked. */
 const ROWS_PER_TABLE = 10;
 const CONTENT_MISSING =
   'the database has objects whose files are missing. Check that the right objects folder is mounted. If it is, repair the objects with lockholm admin scrub';
@@ -63,7 +64,8 @@ export const missingFirstFiles = ({ rows, files, packs }: Folder): Inconsistency
  */
 export function foreignContent(folder: Folder, path: string): Inconsistency {
   const marker = join(path, 'foreign-content');
-  // An account's S3 root key is created with its first bucket, and is never deleted.
+  // The database has never had a bucket if it has no S3 root key. That key is created with an account's first
+  // bucket, and is never deleted.
   const isUnused = async () => !(await hasRows(folder.rows, s3RootTable));
   let isFound = existsSync(marker);
   return {
@@ -79,7 +81,9 @@ export function foreignContent(folder: Folder, path: string): Inconsistency {
   };
 }
 
-/** Returns whether the folder has any file or closed pack. */
+/**
+ * Returns whether the folder has any object file, or any completed pack (a file that small objects share).
+ */
 export async function hasContent({ files, packs }: Folder): Promise<boolean> {
   if ((await packs.closed()).length > 0) return true;
   for (let shard = 0; shard < PARTITIONS; shard++) if ((await files.list(shard)).length > 0) return true;

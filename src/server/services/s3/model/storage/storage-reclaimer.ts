@@ -23,7 +23,10 @@ import { missingFile } from './folder-checks.ts';
 
 /** The minimum number of unreferenced bytes in packs that triggers a compaction. */
 const MIN_THRESHOLD = 32 * 1024 * 1024;
-/** Compaction scans all rows, so its threshold grows by this many bytes per row scanned. */
+/**
+ * Compaction scans the database rows of all objects, so its threshold grows by this many bytes per row
+ * scanned.
+ */
 const THRESHOLD_PER_ROW = 256;
 /**
  * The number of packs to compact per scan of the rows. They hold 1 TiB of objects, and tracking them takes 40
@@ -34,15 +37,23 @@ const RETRY_MS = 2000;
 
 /** The location of an object's content. */
 export interface Contents extends Pick<ObjectRow, 'generation' | 'place'> {
-  /** The files of its parts. */
+  /** The file names of the parts of a multipart object. */
   readonly partFiles?: readonly string[];
 }
 
 export interface StorageReclaimerParts {
   readonly rows: Rows;
+  /**
+   * Blocks deletions, with an UnconfirmedError, while the database may be incomplete or may not match the
+   * files.
+   */
   readonly deletionGuard: DeletionGuard;
   readonly files: Pick<ContentStore, 'remove' | 'finishRemovals'>;
   readonly packs: Packs | undefined;
+  /**
+   * Waits until the backup no longer needs the unused content. It resolves with false if the content must
+   * stay.
+   */
   readonly mayRemove?: BackupView['mayRemove'];
   /** Is called when compaction or other background work fails. */
   readonly failed: (error: unknown) => void;
@@ -69,12 +80,15 @@ export class StorageReclaimer {
   #threshold = MIN_THRESHOLD;
   #work: Promise<void> | undefined;
   #freeing: Promise<void> | undefined;
-  /** Whether the open pack may contain garbage, which an ordinary compaction skips. */
+  /**
+   * Whether the pack that new objects are appended to may contain garbage. An ordinary compaction skips that
+   * pack.
+   */
   #hasOpenGarbage = false;
   #closed = false;
   /**
-   * Multipart objects that are being read, by generation. `gone` lists the files to remove after the last
-   * reader.
+   * Multipart objects that are being read, by their content id (generation). `gone` lists the files to remove
+   * after the last reader.
    */
   readonly #reading = new Map<string, { readers: number; gone: readonly string[] }>();
   readonly #background = new Set<Promise<void>>();
@@ -131,8 +145,8 @@ export class StorageReclaimer {
   }
 
   /**
-   * Keeps a bucket's row in memory after its `deletion`, because a running backup needs its key to read part
-   * lists.
+   * Keeps a bucket's row in memory after its `deletion`, because a running backup needs the bucket's
+   * encryption key to read the part lists of its multipart objects.
    */
   async retainBucket(bucket: StoredBucket, deletion: Promise<unknown>): Promise<void> {
     // Concurrent deletions each need an entry of their own.
@@ -149,7 +163,8 @@ export class StorageReclaimer {
 
   /**
    * Runs work that no response waits for. Cleanup that a stop or crash interrupts is finished after the next
-   * start. `work` gets rows that are not pinned to the bucket of a call (../pinned-rows.ts).
+   * start. `work` gets direct access to the database, because a call's own view fails once its bucket is
+   * deleted (../pinned-rows.ts).
    */
   runInBackground(work: (rows: Rows) => Promise<void>): void {
     if (this.#closed) return;
@@ -165,7 +180,7 @@ export class StorageReclaimer {
     if (this.#closed) throw new Error('the server is stopping');
   }
 
-  /** The state that the next start passes to `resume`. */
+  /** The garbage counters to save at shutdown. The next startup passes them to `resume`. */
   get packGarbage(): PackGarbage {
     const garbage = this.#garbage + this.#unreclaimed;
     return { garbage: garbage || Number(this.#hasOpenGarbage), threshold: this.#threshold };
@@ -218,7 +233,8 @@ export class StorageReclaimer {
     if (this.#garbage === 0 || this.#closed) return;
     this.#work ??= this.#compactPacks()
       .catch((error) => {
-        // The next write that finds the disk full tries again.
+        // Keep the counter above zero, so that the next write that finds the disk full starts a compaction
+        // again.
         this.#garbage = Math.max(this.#garbage, 1);
         if (error instanceof UnconfirmedError) this.retryWhenUnblocked(this.#retryCompaction);
         else if (!this.#closed) this.#parts.failed(error);
@@ -252,7 +268,8 @@ export class StorageReclaimer {
     const { packs } = this.#parts;
     this.#unreclaimed += this.#garbage;
     this.#garbage = 0;
-    // The next start continues what a stop or a failure has interrupted.
+    // `#unreclaimed` is cleared only after a complete compaction, so that the next startup continues an
+    // interrupted one.
     if (packs === undefined || (await this.#compact(packs))) this.#unreclaimed = 0;
   }
 

@@ -1,7 +1,7 @@
 /**
- * Removes the orphaned object files that a crash has left, while the server is serving requests. The sweep
- * reads all rows from one database snapshot, and writes the file names in use to a temporary file. It then
- * compares that list with one subfolder at a time.
+ * Removes the orphaned object files that a crash has left, while the server is serving requests. This job,
+ * the sweep, reads all rows from one database snapshot, and writes the file names in use to a temporary file.
+ * It then compares that list with one subfolder at a time.
  *
  * Two kinds of file are needed although the snapshot does not refer to them: those of uploads that commit
  * later, and the parts of deleted objects that are still being read. The sweep starts to track both before it
@@ -20,6 +20,10 @@ import type { StorageReclaimer } from './storage-reclaimer.ts';
 
 export interface SweepParts {
   readonly rows: Pick<Rows, 'get'>;
+  /**
+   * Blocks deletions, with an UnconfirmedError, while the database may be incomplete or may not match the
+   * files.
+   */
   readonly deletionGuard: Pick<DeletionGuard, 'read' | 'report'>;
   readonly reclaimer: Pick<StorageReclaimer, 'watchDeletedParts' | 'checkOpen'>;
   readonly files: Pick<ObjectFiles, 'path' | 'list' | 'remove' | 'finishRemovals' | 'watchUploads'>;
@@ -33,7 +37,7 @@ export interface SweepParts {
 export interface SweepResult {
   /** The number of unreferenced files. A crash during a write or deletion leaves such files. */
   readonly removed: number;
-  /** Unreferenced bytes in packs. */
+  /** Unreferenced bytes in packs, the files that small objects share. */
   readonly garbage: number;
   /**
    * An object whose part list cannot be read, as `<bucket>/<key>`. If this is set, no file was removed,

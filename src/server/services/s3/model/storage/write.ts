@@ -1,6 +1,10 @@
 /**
  * The write path for object content: generates and wraps an object key, then encrypts and stores the body
- * while verifying its digests. The content is not visible until a row refers to it (../versions/put-row.ts).
+ * while verifying its digests. The content is not visible until a database row refers to it
+ * (../versions/put-row.ts).
+ *
+ * A small object is appended to a *pack*, a file that many objects share. "Sealed" means encrypted, and `key`
+ * is an object's name, whereas `objectKey` is its encryption key.
  */
 import { backupBytesOf } from '../../../../../base/aws/bulk-work.ts';
 import { assertDefined } from '../../../../../base/ids.ts';
@@ -59,11 +63,13 @@ export interface ContentToWrite extends EncryptionChoice {
 
 /** Content that is on the disk, or is being written. */
 export interface SealedContent {
+  /** The unique random name under which the content is stored. */
   readonly generation: string;
+  /** The size and digests of the plaintext. */
   readonly manifest: Manifest;
   /** All checksums that were computed over the plaintext. */
   readonly checksums: readonly Checksum[];
-  /** See `ObjectRow.gmac`. */
+  /** The checksum of the ciphertext, with which damage can be detected without any key. */
   readonly gmac: string;
   /** The location of a small object in its pack. It must be durable before a row refers to it. */
   readonly packed: Packed | undefined;
@@ -208,7 +214,7 @@ export interface BodyToSeal {
   readonly reservation?: Reservation;
 }
 
-/** Writes a body under an object key. If that fails, nothing is left of it. */
+/** Writes a body under an object key. If that fails, the partial content is removed. */
 export async function writeSealed(
   body: BodyToSeal,
   objectKey: ObjectKey,

@@ -14,8 +14,8 @@ import { changeObject } from './version-change.ts';
 const ID_SIZE = 16;
 
 /**
- * Encrypts new metadata for an existing object. The encryption key is derived from an id and may be used only
- * once, so the metadata gets a new random `headId`.
+ * Encrypts new metadata for an existing object. The encryption key is derived from the bucket's key and an
+ * id, and may be used only once. Each change therefore gets a new random id, `headId`.
  */
 export async function sealChangedMetadata(
   bucket: StoredBucket,
@@ -28,7 +28,10 @@ export async function sealChangedMetadata(
   return { head: bucketKey.sealMetadata(bindingOf(bucket.id, key, headId), head).toString('base64'), headId };
 }
 
-/** Merges `changed` into an object's metadata, and commits the row. Throws like `requireObject`. */
+/**
+ * Merges `changed` into an object's metadata, and commits the object's database row. Throws NoSuchKey,
+ * NoSuchVersion, or MethodNotAllowed for a delete marker.
+ */
 export function changeMetadata(
   bucket: StoredBucket,
   name: ObjectName,

@@ -1,6 +1,6 @@
 /**
- * Finds the versions of an object. The current version is in the table `object`, and all others are in
- * `object-version`.
+ * Finds the versions of an object. The current version is in the database table `object`, and all others are
+ * in `object-version`.
  */
 
 import { getObject, objectRowId, objectTable, type StoredBucket, type VersionRows } from '../rows.ts';
@@ -20,7 +20,8 @@ import {
 } from './version-rows.ts';
 
 /**
- * Returns the object version or delete marker, or undefined. It uses the bucket row as the request read it.
+ * Returns the object version or delete marker, or undefined. The bucket's versioning state is taken from the
+ * given row, and is not read again.
  */
 export async function findVersion(
   { id, value }: StoredBucket,
@@ -36,7 +37,8 @@ export async function findVersion(
   const place = version === NULL_VERSION ? nullVersion(id, key) : versionAt(id, key, orderOfId(version));
   const older = await rows.get(versionTable, place);
   if (isWanted(older)) return older;
-  // A version can change tables between any two reads, so only a snapshot proves that it is missing.
+  // Read both tables atomically. The version may have moved from one to the other between the two reads
+  // above.
   const both = await rows.getTogether<VersionRow>([
     [objectTable, objectRowId(id, key)],
     [versionTable, place],
@@ -47,8 +49,11 @@ export async function findVersion(
 /** The newest version in table `object-version`, with the state that a commit needs to detect a newer one. */
 export interface NewestVersion {
   readonly newest: StoredVersion | undefined;
-  /** The highest order of all versions, including those that `isLeft` excludes. 0 if there is none. */
+  /**
+   * The highest sequence number of all versions, including those that `isLeft` excludes. 0 if there is none.
+   */
   readonly order: number;
+  /** The version with the id `null`, which was written while versioning was not enabled. */
   readonly nullVersion: StoredVersion | undefined;
   /** The newest version other than `null`. */
   readonly newestWithId: StoredVersion | undefined;
@@ -58,7 +63,8 @@ const FIRST_PAGE = 2;
 const PAGE = 500;
 
 /**
- * Finds the newest version of a key in table `object-version`, skipping those for which `isLeft` is false.
+ * Finds the newest version of a key in table `object-version`, skipping those for which `isLeft` is false,
+ * such as versions that the caller is about to delete.
  */
 export async function newestVersion(
   bucket: string,
@@ -95,6 +101,7 @@ export async function markerOf(
 ): Promise<StoredVersion | undefined> {
   if (value.versioning === undefined) return undefined;
   const { newest } = await newestVersion(id, key, rows);
-  // Concurrent writes may have added objects since the caller found none.
+  // The newest version need not be a marker, because concurrent writes may have added objects since the
+  // caller looked.
   return newest !== undefined && isMarker(newest.value) ? newest : undefined;
 }

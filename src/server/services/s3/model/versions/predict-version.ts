@@ -9,8 +9,8 @@ import { VersionChange } from './version-change.ts';
 import { newVersionId, orderOfId } from './version-rows.ts';
 
 /**
- * The gap that is left before a predicted id. Other calls can add this many versions before that id is no
- * longer the newest.
+ * A version id begins with a sequence number, and a predicted id skips this many numbers. Other calls can add
+ * this many versions before that id is no longer the newest.
  */
 const ORDER_GAP = 1000;
 

@@ -38,8 +38,11 @@ import { commitVersions, VersionChange } from './version-change.ts';
 import { versionIdOf } from './version-rows.ts';
 
 export interface ObjectToPut {
+  /** The stored content and its wrapped encryption key. */
   readonly written: WrittenContent;
+  /** The metadata, not encrypted yet. */
   readonly head: ObjectMetadata;
+  /** For a copy, the keys and providers that the source's content has been exposed to. */
   readonly copied?: CopiedFrom;
   /** Set if the write copies a version from the source of a migration. */
   readonly sourceVersion?: SourceVersion | undefined;
@@ -71,8 +74,8 @@ export async function putRow(
 ): Promise<ObjectRow> {
   const { written } = put;
   try {
-    // Do not retry a multipart object here. The conflict may be on its parts, which only the caller can
-    // reread.
+    // Retry after a conflict, except for a multipart object. The conflict may be on its parts, which only the
+    // caller can reread.
     const row = await retryConflicts(
       () => replaceRow(put, target, call, s3),
       () => put.multipart === undefined,
@@ -80,8 +83,9 @@ export async function putRow(
     s3.content.confirm(written.generation);
     return row;
   } catch (error) {
-    // Remove a file only if the commit certainly failed; otherwise leave it to the sweep at the next start.
-    // Packed content is always safe to discard, because compaction checks the rows first.
+    // Remove a file only if the commit certainly failed; otherwise the server's next startup removes the file
+    // if no row refers to it. Content in a pack (a file that small objects share) is always safe to discard,
+    // because compaction checks the rows first.
     if (written.packed !== undefined || isRefusedCommit(error)) discard(written, s3);
     if (isDiskFull(error)) void s3.reclaimer.freeDiskSpace();
     throw error;
@@ -101,12 +105,13 @@ async function replaceRow(
   const bucket = await getBucket(s3.rows, name);
   if (bucket === undefined || bucket.value.key !== known?.value.key) throw noSuchBucket(name);
   const { generation, gmac, manifest, packed } = written;
-  // Members are in sorted order, which canonical-json.ts encodes faster.
+  // The members of the objects below are written in sorted order, which canonical-json.ts encodes faster.
   const { checksum } = multipart ?? manifest;
   const described = { ...(checksum && { checksum: kindOf(checksum) }), ...head };
   const sealed = await sealedMetadata(bucket, key, generation, described, s3);
   const wrap = await written.wrap;
-  // A multipart upload needs no such check: it has a row from the start, so a re-encryption finds it.
+  // Check that no re-encryption of the bucket has replaced the write's key in the meantime. A multipart
+  // upload needs no such check: it has a row from the start, so a re-encryption finds it.
   if (!multipart)
     await checkNotSuperseded({ key, wrap, context: head.context, before: known }, bucket, call, s3);
   const lock = newLock(bucket.value.lock, asked, call.time);
@@ -116,6 +121,8 @@ async function replaceRow(
   const isUnconditional = (conditions.ifMatch ?? conditions.ifNoneMatch ?? sourceVersion) === undefined;
   const versions = await VersionChange.begin(bucket, key, s3.rows, isUnconditional);
   await checkConditions(conditions, bucket, key, versions.current, s3);
+  // As on S3, a write conflicts if the object has changed since the request began, even if its condition
+  // holds now.
   if (existed && conditions.ifNoneMatch !== undefined) throw conditionalConflict('If-None-Match', key);
   const modified = versions.current?.value.modified ?? 0;
   if (multipart && conditions.ifMatch !== undefined && modified > multipart.upload.value.created)

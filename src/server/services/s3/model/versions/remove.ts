@@ -19,8 +19,8 @@ export interface Removal extends DeleteConditions {
   /** Whether the caller requested a bypass of GOVERNANCE retention and is permitted it. */
   readonly bypasses?: boolean;
   /**
-   * The version to delete permanently. If absent, the object is deleted, or gets a delete marker if it is
-   * versioned.
+   * The version to delete permanently. If absent, the object is deleted, or gets a delete marker if its
+   * bucket is versioned.
    */
   readonly version?: string | undefined;
 }
@@ -55,8 +55,8 @@ export async function removeObjects(
 }
 
 /**
- * Copies a delete marker from the source of a migration. The bucket MUST be versioned. Rejects like
- * `prepareCopy`.
+ * Copies a delete marker from the source of a migration. The bucket MUST be versioned. Rejects with
+ * SourceVersionExists, ChangedSinceCopy or BucketCutOver.
  */
 export async function copyMarker(
   bucket: StoredBucket,
@@ -79,9 +79,9 @@ export async function copyMarker(
 }
 
 /**
- * Mirrors a deletion at the source of a migration: deletes the copied version, and rewinds the key's copy
- * mark (../migration/copy-marks.ts). Rejects with AccessDenied for a locked version, which it never bypasses,
- * and otherwise like `prepareRewind`.
+ * Mirrors a deletion at the source of a migration: deletes the copied version, and rewinds the record of
+ * which version was copied last (../migration/copy-marks.ts). Rejects with AccessDenied for a locked version,
+ * which it never bypasses, and otherwise with ChangedSinceCopy or BucketCutOver.
  */
 export async function removeCopy(
   bucket: StoredBucket,
@@ -139,6 +139,7 @@ async function removeVersions(
   const change = await VersionChange.begin(bucket, key, s3.rows, isUnconditional);
   const gone = new Map<string, StoredVersion>();
   let bypasses = false;
+  // Whether a removal needs a new delete marker.
   let hides = false;
   for (const removal of removals) {
     const { version } = removal;

@@ -1,7 +1,7 @@
 /**
- * Adds and removes the versions of an object. The current version is a row of the table `object`, and
- * noncurrent versions and delete markers are rows of `object-version`, so a change may move rows between the
- * tables.
+ * Adds and removes the versions of an object. The current version is a row of the database table `object`,
+ * and noncurrent versions and delete markers are rows of `object-version`, so a change may move rows between
+ * the tables.
  *
  * No locks are taken. The commit is conditional on the rows that were read, so of two concurrent changes to
  * the newest version of a key, one fails with a conflict.
@@ -53,7 +53,7 @@ interface TrackedRow {
 }
 
 /**
- * Collects the changes to one key in memory, for `commitVersions`. Removals MUST precede `put` and
+ * Collects the changes to one object key in memory, for `commitVersions`. Removals MUST precede `put` and
  * `putMarker`.
  */
 export class VersionChange {
@@ -64,12 +64,13 @@ export class VersionChange {
   readonly #read: StoredObject | undefined;
   /** The damaged row that the change replaces or deletes. `#read` is then undefined. */
   readonly #damaged: DamagedRow | undefined;
+  /** The current object after the change. */
   #current: ObjectRow | undefined;
-  /** Keyed by row id. */
+  /** The rows of `object-version` that the change writes or depends on, by row id. */
   readonly #older = new Map<string, TrackedRow>();
   /** The condition that no other call has added a newer version, once the change depends on it. */
   #noNewerVersion: RowsChange = {};
-  /** The order of the newest version in `object-version`, once it is known. */
+  /** The sequence number (`order`) of the newest version in `object-version`, once it is known. */
   #order: number | undefined;
   /** Content that no row refers to after the change. */
   readonly gone: NamedContent[] = [];
@@ -288,7 +289,7 @@ export async function commitVersions(
 ): Promise<void> {
   for (const each of changes) await each.checkLocks(s3);
   const gone = changes.flatMap((each) => each.gone);
-  // Read the part lists while their rows still exist.
+  // Read the part lists of deleted multipart objects while their rows still exist.
   const contents = await Promise.all(gone.map(({ key, value }) => contentsOf(bucket, key, { value }, s3)));
   const all = joinChanges(
     bucketTable.expect(bucket),
@@ -300,7 +301,7 @@ export async function commitVersions(
   try {
     await call.commit({ ...all, ...(more.after && { after: more.after }) });
   } catch (error) {
-    // The commit may have succeeded.
+    // The commit may have succeeded, so have the server's next startup look for unreferenced files.
     if (contents.length > 0 && !isRefusedCommit(error)) s3.content.leaveToSweep();
     throw error;
   }
@@ -311,7 +312,10 @@ export async function commitVersions(
 export const tableOfRow = (bucket: string, key: string, { id }: StoredVersion): Table<VersionRow> =>
   id === objectRowId(bucket, key) ? objectTable : versionTable;
 
-/** Updates the row of a version in place, without touching its content. Throws like `requireObject`. */
+/**
+ * Updates the row of a version in place, without touching its content. Throws NoSuchKey, NoSuchVersion, or
+ * MethodNotAllowed for a delete marker.
+ */
 export async function changeObject(
   bucket: StoredBucket,
   name: ObjectName,

@@ -28,7 +28,10 @@ export interface VersionReaderOptions {
   readonly prefix?: string;
   /** The listing starts after this key. */
   readonly after?: string;
-  /** If set, the listing also includes the versions of `after` that have a lower order. */
+  /**
+   * If set, the listing also includes the versions of `after` that have a lower sequence number than this,
+   * and so are older.
+   */
   readonly order?: number | undefined;
   /** The number of rows per read. */
   readonly page?: number;
@@ -48,7 +51,10 @@ interface Group {
   readonly isContinued: boolean;
 }
 
-/** Merges the tables `object` and `object-version` into one sorted sequence. */
+/**
+ * Merges the database tables `object` (current versions) and `object-version` (all others) into one sorted
+ * sequence.
+ */
 export class VersionReader {
   readonly #bucket: string;
   readonly #objects: Cursor<ObjectRow>;

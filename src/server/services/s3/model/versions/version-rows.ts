@@ -1,6 +1,6 @@
 /**
- * The table `object-version`, which holds noncurrent versions and delete markers, and the formats of version
- * ids and row ids (docs/internals/formats/stored-object.md, "Versions").
+ * The database table `object-version`, which holds noncurrent versions and delete markers, and the formats of
+ * version ids and row ids (docs/internals/formats/stored-object.md, "Versions").
  *
  * The versions of a key sort newest first. The version `null`, which is written while versioning is not
  * enabled, has a fixed row id that sorts before the others, so that it can be found without an index.
@@ -17,7 +17,9 @@ export interface MarkerRow {
   readonly marker: true;
   /** Milliseconds since the epoch. */
   readonly modified: number;
+  /** The sequence number of a marker whose version id is `null`. */
   readonly order?: number;
+  /** The id and date of the original, if the marker was migrated from another service. */
   readonly stated?: StatedVersion;
   readonly version?: string;
 }
@@ -53,8 +55,8 @@ export const LAST_ORDER = 16 ** ORDER_DIGITS - 1;
 const RANDOM_SIZE = 10;
 
 /**
- * Returns `order` followed by random digits, which keep the id unique even if a restored store repeats
- * `order`.
+ * Returns a version id: the sequence number `order` followed by random digits. These keep the id unique even
+ * if a database that was restored from a backup repeats `order`.
  */
 export const newVersionId = (order: number): string =>
   order.toString(16).padStart(ORDER_DIGITS, '0') + randomBytes(RANDOM_SIZE).toString('hex');

@@ -43,6 +43,7 @@ export function answerObjectRead(
     const reply = objectReply(question, bucket, described, call.time, part);
     if (reply.status === 304) return reply;
     const { row, head } = described;
+    // Only the current version has an expiry header.
     const isCurrent = row.id === objectRowId(bucket.id, key);
     const headers = [
       ...reply.headers,

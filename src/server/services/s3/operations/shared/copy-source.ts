@@ -107,7 +107,11 @@ export function openSource(
 export const sourceVersionReply = (from: StoredBucket | undefined, row: ObjectRow): readonly string[] =>
   from?.value.versioning === undefined ? [] : [`${COPY_SOURCE}-version-id`, versionIdOf(row)];
 
-/** Returns what a copy inherits from the row of its source, and records that source in the audit event. */
+/**
+ * Returns what a copy inherits from its source for the custody report: the keys that have protected the
+ * content, and the external services that have held it. Also records the source's key material in the audit
+ * event.
+ */
 export function copiedFrom(
   { id, value }: StoredObject,
   target: S3Target,

@@ -7,7 +7,7 @@ import { invalidArgument, metadataTooLarge } from '../../errors.ts';
 import { parseTagHeader, TAGGING } from '../../model/tags.ts';
 import { isHeaderValue, type S3Request } from './request.ts';
 
-/** The names are capitalised as in responses. */
+/** The standard HTTP headers that are stored. The names are capitalised as in responses. */
 const kept = [
   'Content-Type',
   'Cache-Control',

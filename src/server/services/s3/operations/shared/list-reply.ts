@@ -22,8 +22,8 @@ export const listParameters = ['prefix', 'delimiter', 'max-keys', 'encoding-type
 const MAX_PAGE_SIZE = 1000;
 
 /**
- * What listings show for an object whose row is damaged. The ETag has the multipart form, so that clients do
- * not take it for an MD5.
+ * What listings show for an object whose database row is damaged. The ETag has the multipart form, so that
+ * clients do not take it for an MD5.
  */
 export const DAMAGED_OBJECT = { ETag: `"${'0'.repeat(32)}-1"`, Size: '0', StorageClass: 'STANDARD' } as const;
 

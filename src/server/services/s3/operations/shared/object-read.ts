@@ -75,7 +75,7 @@ export const versionReply = (bucket: StoredBucket, row: Pick<VersionRow, 'versio
 
 /**
  * Returns the byte range of the requested part, or throws InvalidPartNumber. An object that was not uploaded
- * in parts counts as part 1; if it is empty, there is no range.
+ * in parts counts as part 1; if that object is empty, the result is undefined.
  */
 export async function rangeOfPart(
   { part }: ObjectReadRequest,
@@ -119,6 +119,7 @@ export function objectReply(
   const { size } = row.value;
   const modified = lastModifiedOf(row.value);
   const { etag } = about;
+  // The headers that a 304 response has too.
   const tags = [
     'Last-Modified',
     new Date(modified).toUTCString(),

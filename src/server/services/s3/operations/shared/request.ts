@@ -50,7 +50,7 @@ export function parseRequestTarget(head: HttpHead, names?: ServerNames): Request
 export const PRESIGNED =
   /^X-Amz-(?:Algorithm|Credential|Date|Expires|SignedHeaders|Signature|Security-Token|Content-Sha256)$/;
 
-/** The conditions that a query may carry in place of headers. */
+/** The conditional headers that a query may carry in place of headers. */
 export const QUERY_CONDITIONS: readonly string[] = ['if-match', 'if-none-match'];
 const QUERY_HEADER = /^(?:x-amz-|if-(?:none-)?match$)/i;
 
@@ -100,9 +100,10 @@ function joinRepeatedHeaders(head: HttpHead): HttpHead {
 const EMPTY_BODY_CHECKSUM = /^x-amz-(?:checksum-(?!(?:mode|algorithm|type)$)|sdk-checksum-algorithm$)/;
 
 /**
- * Adds the `x-amz-...` parameters and the conditions as headers, because a presigned URL may carry headers in
- * its query. Operations and policies see only the result. A condition in the query replaces the header of its
- * name: that header need not be signed, so the holder of a URL could otherwise choose another condition.
+ * Adds the `x-amz-...` parameters and the conditional parameters (such as `if-match`) as headers, because a
+ * presigned URL may carry headers in its query. Operations and policies see only the result. A condition in
+ * the query replaces the header of its name: that header need not be signed, so the holder of a URL could
+ * otherwise choose another condition.
  */
 function withQueryHeaders(head: HttpHead, query: RequestTarget['query']): HttpHead {
   const moved = [...query].filter(([name]) =>
