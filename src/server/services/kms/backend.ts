@@ -24,6 +24,7 @@ interface MaterialIds {
 /** Material that is stored as a token, which only the engine can decrypt. */
 export interface TokenMaterial extends MaterialIds {
   readonly backend: 'engine';
+  /** The attributes of the key (such as account, id and usage) that the token is tied to, encoded. */
   readonly binding: Uint8Array;
   readonly token: Uint8Array;
 }
@@ -32,8 +33,9 @@ export interface HsmMaterial extends MaterialIds {
   readonly backend: 'hsm';
   /** The custom key store. */
   readonly store: AccountRegion & { readonly id: string };
+  /** The key's handle in the HSMs. */
   readonly handle: string;
-  /** The bytes at the beginning of its ciphertexts. */
+  /** The header that begins its ciphertexts, and identifies the key and the material. */
   readonly name: Uint8Array;
 }
 /** Material for two layers of encryption: first by the engine, and then by an external key. */
@@ -46,7 +48,7 @@ export interface ExternalMaterial extends MaterialIds {
   readonly inner: TokenMaterial;
   readonly store: AccountRegion & { readonly id: string };
   readonly xksKeyId: string;
-  /** The bytes at the beginning of its ciphertexts. */
+  /** The header that begins its ciphertexts, and identifies the key and the material. */
   readonly name: Uint8Array;
 }
 /** The material of one key, ready for use. */
@@ -67,6 +69,7 @@ export interface NewMaterial {
 }
 
 interface Used {
+  /** The record of this use of the key, for the audit log. */
   readonly use: KeyUse;
 }
 
@@ -140,8 +143,8 @@ export interface KeyBackend<Handle = MaterialHandle> {
    */
   use<N extends UseName>(material: Handle, request: UseRequest<N>, call?: UseCause): Promise<UseReply<N>>;
   /**
-   * Decrypts under one key and encrypts under another. If one engine or cluster has both, the plaintext stays
-   * there.
+   * Decrypts under one key and encrypts under another. If one engine or one HSM cluster has both keys, the
+   * plaintext never leaves it.
    */
   reEncrypt(
     source: Handle,
@@ -151,7 +154,7 @@ export interface KeyBackend<Handle = MaterialHandle> {
     call: UseCause,
   ): Promise<{ readonly ciphertext: Uint8Array; readonly uses: readonly [KeyUse, KeyUse] }>;
   /**
-   * Removes the material from the engines' memory or from the HSMs; the caller erases the stored rows. Only
+   * Removes the material from the engines' memory or from the HSMs; the caller erases the database rows. Only
    * HSMs return a receipt. If they cannot be reached, the result is undefined and they may still hold the
    * material.
    */
@@ -169,6 +172,7 @@ export interface ErasureReceipt {
 export interface NewHsmMaterial {
   readonly materialId: string;
   readonly handle: string;
+  /** The identifier that all copies of this key in HSMs share. */
   readonly lineage: string;
 }
 

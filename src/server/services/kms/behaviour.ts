@@ -1,10 +1,10 @@
 /**
- * Turns the declaration of a KMS operation (its "row", see operation-declaration.ts) into the `resolve` and
- * `run` functions that the request pipeline calls.
+ * Turns the declaration of a KMS operation (called `row` in the code, see operation-declaration.ts) into the
+ * `resolve` and `run` functions that the request pipeline calls.
  *
  * `resolve` finds the key and lists the permissions that the caller needs. After authorisation, `run` checks
- * the key's usage and state, and calls the operation's own function. If the key is cached, none of these
- * steps waits.
+ * the key's usage and state, and calls the operation's own function. If the key is cached, all of these steps
+ * run synchronously.
  */
 import type { Operation, Resolution } from '../../../base/aws/call.ts';
 import type { Json } from '../../../base/text/json.ts';
@@ -36,7 +36,10 @@ function behaviourOf(row: KmsRow, kms: Kms): Behaviour {
   }
 }
 
-/** Counts a request after its key is resolved and before authorisation, so denied requests count too. */
+/**
+ * Adds the request quotas to an operation. A request is counted after its key is resolved and before
+ * authorisation, so denied requests count too.
+ */
 function withinQuotas({ resolve, run }: Behaviour, { requestQuotas }: Kms): Behaviour {
   const count = (resolution: Resolution<unknown>, input: Input, call: KmsCall): Resolution<unknown> => {
     const [target]: readonly KeyTarget[] = resolution.targets;
@@ -56,6 +59,7 @@ function withinQuotas({ resolve, run }: Behaviour, { requestQuotas }: Kms): Beha
 
 type Behaviour<Resolved = unknown> = Pick<Operation<Input, unknown, Resolved, RowsChange>, 'resolve' | 'run'>;
 
+/** Adds the permissions from the declaration's `alsoNeeds` to those that `resolve` returns. */
 function withFurtherTargets({ alsoNeeds }: KmsRow, operation: Behaviour, kms: Kms): Behaviour {
   if (alsoNeeds === undefined) return operation;
   return {

@@ -18,7 +18,7 @@ export const putKey = (stored: StoredKey, change: Partial<KeyFacts>): RowsChange
   replaceKey(stored, { ...stored.value, ...change });
 
 /**
- * Returns a change that only increments the key's version. It is committed with each new alias, so that
- * concurrent calls cannot exceed the alias limit or add an alias to a destroyed key.
+ * Returns a change that only increments the version of the key's database row. It is committed with each new
+ * alias, so that concurrent calls cannot exceed the alias limit or add an alias to a destroyed key.
  */
 export const bumpKeyVersion = (stored: StoredKey): RowsChange => putKey(stored, {});

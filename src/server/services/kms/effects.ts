@@ -1,6 +1,7 @@
 /**
  * Declares what access each KMS action gives its caller. The custody report uses this table to find the
- * principals that can read data. platform/service/effects.ts defines the values.
+ * principals that can read data. An action uses the key's secret (`reads`), can change who has access to the
+ * key (`resource`), or does neither (`none`).
  */
 
 import type { Effects } from '../../platform/service/effects.ts';

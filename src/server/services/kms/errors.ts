@@ -44,7 +44,7 @@ export const invalidCiphertext = silent('InvalidCiphertextException');
 export const invalidMarker = silent('InvalidMarkerException');
 export const storeNotFound = silent('CustomKeyStoreNotFoundException');
 export const clusterNotFound = silent('CloudHsmClusterNotFoundException');
-/** The error for a token that was never issued, or was issued for another key. */
+/** The error for an import token that was never issued, or was issued for another key. */
 export const foreignImportToken = silent('InvalidImportTokenException');
 export const invalidGrantToken = silent('InvalidGrantTokenException');
 /** The error for operations that keys of this spec do not support. */

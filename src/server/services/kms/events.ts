@@ -1,6 +1,6 @@
 /**
  * The audit events that KMS writes for its own actions: creating a key on first use, scheduled rotation,
- * deletion and expiry, and changes to the connection state of a key store. AWS has no events for the
+ * deletion and expiry, and changes to the connection state of a custom key store. AWS has no events for the
  * connection state.
  */
 import type { EventsOf, ServiceEvent } from '../../platform/service/events.ts';

@@ -2,18 +2,19 @@
  * Records keys that were exported from HSMs or unwrapped into them, so that the custody report can trace
  * imported KMS key material to its source.
  *
- * The table `export-receipt` holds the verified receipts for keys that an HSM wrapped under a KMS import key.
- * Its ids are `<account>/<SHA-256 of the wrapped bytes>`. An import of the same bytes finds the receipt, and
- * thus the origin of the material.
+ * The database table `export-receipt` holds the verified receipts (statements that an HSM has signed) for
+ * keys that an HSM wrapped under a KMS import key. Its ids are `<account>/<SHA-256 of the wrapped bytes>`. An
+ * import of the same bytes finds the receipt, and thus the origin of the material.
  *
- * The table `lineage` holds three more kinds of record. In their ids, `<lineage>` is the identifier that all
- * copies of an HSM key share.
+ * The table `lineage`, which records the history of key material, holds three more kinds of record. In their
+ * ids, `<lineage>` is the identifier that all copies of an HSM key share.
  * - `<account>/hsm/<lineage>/<time>-<SHA-256 of the wrapped bytes>`: one export, whether or not a client
  *   submitted its receipt (server/services/cloudhsm/cluster/exports.ts).
  * - `export/<SHA-256 of the wrapped bytes>`: the same record, indexed by hash.
  * - `<account>/unwrapped/<lineage>`: a key that was brought into HSMs.
  *
- * These ids cannot collide with others, because their fixed words are not valid Regions or accounts.
+ * These ids cannot collide with others, because their fixed words (`hsm`, `export` and `unwrapped`) are not
+ * valid Regions or accounts.
  */
 
 import type { AccountId } from '../../../base/ids.ts';
@@ -28,7 +29,7 @@ import { lineageTable } from './lineage.ts';
 export interface ExportReceipt {
   /** SHA-256 of the public key (SPKI, DER) that the HSM wrapped under, hexadecimal. */
   readonly publicKeyHash: string;
-  /** The holders of the key at the time of the export. They keep their copies. */
+  /** The places that held the key at the time of the export. They keep their copies. */
   readonly holders: readonly Holder[];
   /** The receipt as the HSM signed it, base64. */
   readonly signed: string;
@@ -72,8 +73,8 @@ export interface Export extends ExportedKey {
   /** Set if the key has only ever been exported under trusted wrapping keys. */
   readonly isTrustedWrap?: true;
   /**
-   * Set if a machine of this account reported the export. Such a machine can invent exports, so its reports
-   * prove nothing to other accounts.
+   * Set if an HSM host that this account runs itself reported the export. Such a machine can invent exports,
+   * so its reports prove nothing to other accounts.
    */
   readonly claimedBy?: AccountId;
 }

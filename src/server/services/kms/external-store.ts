@@ -24,15 +24,18 @@ export interface ExternalStoreRecord extends AccountRegion {
   readonly accessKeyId: string;
   /** The encrypted secret access key, in base64. It is kept when the store is disconnected, as on AWS. */
   readonly token: string;
-  /** Connecting and disconnecting each take one commit, so no store is ever between two states. */
+  /** There is no CONNECTING or DISCONNECTING state, because each of these changes takes a single commit. */
   readonly state: 'CONNECTED' | 'DISCONNECTED' | 'FAILED';
-  /** Only while the state is FAILED. */
+  /** Present only while the state is FAILED. */
   readonly error?: ConnectionErrorCodeType;
 }
 export type StoredExternalStore = Stored<ExternalStoreRecord>;
 export type StoreName = AccountRegion & { readonly id: string };
 
-/** Returns the binding that ties the token of a secret access key to one store. */
+/**
+ * Returns the attributes (the binding) that tie an encrypted secret access key to one key store, so that it
+ * cannot be decrypted for another.
+ */
 export const proxyCredentialBinding = ({ account, region, id }: StoreName): Binding => ({
   kind: 'store-credential',
   partition: PARTITION,
@@ -87,8 +90,8 @@ export const externalKeyRowId = (store: StoreName, xksKeyId: string): string =>
   `${accountRegionPrefix(store)}${store.id}/${xksKeyId}`;
 
 /**
- * Returns the change that frees the external key of a KMS key, if it has one. The external key itself is
- * untouched.
+ * Returns the change that frees the external key of a KMS key for use by another KMS key. It is empty if
+ * there is no external key. The key in the external key manager is untouched.
  */
 export async function releaseExternalKey(rows: Rows, key: KeyRecord): Promise<RowsChange> {
   const { account, region, inExternalStore: place } = key;

@@ -1,8 +1,8 @@
 /**
  * Stores and reads KMS grants.
  *
- * A grant is a row of the table `grant`, with the id `<account>/<region>/<key id>/<grant id>`. There are two
- * indexes. A row of `grant-by-grantee` holds the ids of one principal's grants on one key, so that
+ * A grant is a row of the database table `grant`, with the id `<account>/<region>/<key id>/<grant id>`. There
+ * are two indexes. A row of `grant-by-grantee` holds the ids of one principal's grants on one key, so that
  * authorisation can use the cache and never scans. Rows of `grant-by-retirer` list the grants that a
  * principal can retire.
  */
@@ -40,6 +40,7 @@ export interface GrantRecord {
    * The unique id of a principal (server/platform/auth/directory/principal-ids.ts), or the name of a service.
    */
   readonly grantee: string;
+  /** The retiring principal, in the same form as `grantee`. */
   readonly retirer?: string;
   /**
    * Set if a service was given as GranteePrincipal or RetiringPrincipal, so that listings return it in that
@@ -91,9 +92,15 @@ export const granteeTable = defineTable<GranteeRecord>({
 
 /** Service quota "Grants per KMS key". */
 const MAX_PER_KEY = 50_000;
-/** Limited because authorisation checks all of the caller's grants, and one row holds their ids. */
+/**
+ * The maximum number of grants of one principal on one key. It is limited because authorisation checks all of
+ * the caller's grants, and one row holds their ids.
+ */
 const MAX_PER_GRANTEE = 1000;
-/** Bounds on the rows per scan. There is a minimum because the filter may discard most rows. */
+/**
+ * The bounds on the number of rows per scan in `list`. There is a minimum because the caller's filter may
+ * discard most rows.
+ */
 const MIN_PAGE = 100;
 const MAX_PAGE = 500;
 
@@ -161,7 +168,8 @@ export class Grants {
 
   async #loadGrantee(key: KeyRecord, grantee: string): Promise<readonly GrantRecord[]> {
     const rowId = granteeRowId(key, grantee);
-    // `get` may join a read that is older than `key`, so an absence is confirmed before it is cached.
+    // Confirm an absence with a fresh read before it is cached. `get` may share the result of a read that
+    // began before `key` was read.
     const stored =
       (await this.#rows.get(granteeTable, rowId)) ??
       (await this.#rows.getTogether([[granteeTable, rowId]]))[0];

@@ -58,6 +58,8 @@ export const onStore = <N extends Name>(name: N, row: Given<StoreRow<In<N>, Out<
       return row.run(input, call, store, kms);
     },
   });
-/** Defines an operation that resolves its own targets. */
+/**
+ * Defines an operation that finds its own resources, and lists the permissions (targets) to check for them.
+ */
 export const custom = <N extends Name, Found>(name: N, row: Given<CustomRow<In<N>, Out<N>, Found>>) =>
   define('custom', name, row);

@@ -4,6 +4,7 @@ import type { HsmAddress } from '../../../keys/hsm/client/connection.ts';
 import type { Certification } from '../../../keys/hsm/protocol/chain.ts';
 import type { HsmState } from '../../../keys/hsm/protocol/values.ts';
 
+/** One HSM of a CloudHSM cluster. */
 export interface HsmMember {
   readonly id: string;
   /** Its availability zone. */
@@ -15,10 +16,14 @@ export interface HsmMember {
   readonly serves: boolean;
   /** The state that the HSM reports, or undefined if unknown. */
   readonly state?: HsmState | undefined;
-  /** The fingerprint of the cluster key that the HSM's certificate must chain to, or undefined if unknown. */
+  /**
+   * The fingerprint of the cluster's signing key, which the HSM's certificate must chain to, or undefined if
+   * unknown.
+   */
   readonly clusterKey?: string | undefined;
   /**
-   * The certificates that the HSM must currently present. If undefined, those in the key store's row apply.
+   * The certificates that the HSM must currently present. If this is undefined, the certificates that were
+   * saved with the key store apply.
    */
   readonly certification?: Certification | undefined;
   /** Whether the certificate of its cluster, or of the CA, has expired. */
@@ -50,8 +55,8 @@ export interface HsmClusters {
   find(accountRegion: AccountRegion, id: string): Promise<HsmCluster | undefined>;
   /**
    * Waits until the current keys of HSMs on other machines are backed up, if those machines send backups.
-   * Rejects with KMSInternalException. HSMs on the server's own machine are backed up with the commit of a
-   * key's row.
+   * Rejects with KMSInternalException. HSMs on the server's own machine are backed up together with the
+   * database commit that creates the KMS key.
    */
   awaitBackup(accountRegion: AccountRegion, id: string): Promise<void>;
 }

@@ -1,9 +1,9 @@
 /**
  * Issues and looks up the wrapping keys for importing key material (BYOK).
  *
- * An import key is an RSA private key that can unwrap material for one KMS key, once and within a day. Import
- * keys are rows of the table `import-key`, `<account>/<region>/<key id>/<hash of the public key>`, and are
- * excluded from backups.
+ * An import key is an RSA private key that can unwrap material for one KMS key, once and within a day. The
+ * client gets its public key, and an *import token* that identifies it. Import keys are rows of the database
+ * table `import-key`, `<account>/<region>/<key id>/<hash of the public key>`, and are excluded from backups.
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
@@ -27,14 +27,15 @@ const MAX_PENDING = 4;
 const refusal = () =>
   throttled('You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.');
 
+/** A stored import key. */
 export interface ImportKeyRow extends Wrapping {
-  /** Base64. */
+  /** The private key, encrypted so that only the engine can use it, in base64. It is not the import token. */
   readonly token: string;
   /** Milliseconds since the epoch. */
   readonly validTo: number;
 }
 
-/** Tokens of private import keys: `<account>/<region>/<key id>/<hash of the public key>`. */
+/** The encrypted private import keys: `<account>/<region>/<key id>/<hash of the public key>`. */
 export const importKeyTable = defineTable<ImportKeyRow>({
   name: 'import-key',
   sinceSchema: 9,
@@ -77,7 +78,7 @@ export class ImportKeys {
   }
 
   /**
-   * Generates an import key and its token. The returned change conflicts if the KMS key was modified
+   * Generates an import key and its import token. The returned change conflicts if the KMS key was modified
    * meanwhile.
    */
   async create(stored: StoredKey, wrapping: Wrapping, time: number) {
@@ -115,8 +116,8 @@ export class ImportKeys {
         'The import token was used already, or was issued before a backup was restored.',
       );
     const { keySpec, algorithm, validTo } = stored.value;
-    // Every old copy of the domain state contains the MAC key, so the MAC alone does not prove the expiry
-    // time.
+    // Compare the expiry with the stored one. The MAC alone does not prove it, because every old copy of the
+    // engines' own keys (the domain state) contains the MAC key.
     if (facts.validTo !== validTo) throw foreignImportToken();
     return {
       importKey: {

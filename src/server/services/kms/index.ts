@@ -47,7 +47,8 @@ export const kmsService = defineService({
   errors: {
     quota: 'LimitExceededException',
     internal: 'KMSInternalException',
-    // KeyUnavailableException would blame a key, and operations such as CreateKey do not have it.
+    // An outage is not reported as KeyUnavailableException. That error would blame a key, and operations such
+    // as CreateKey do not define it.
     unavailable: 'DependencyTimeoutException',
     unsupported: (what) => unsupported(`${what} is not supported yet.`),
   },
@@ -72,7 +73,10 @@ export const kmsService = defineService({
   ],
   resources: [keyResource],
   operations: Object.values(operations),
+  // For the custody report: what access each action gives.
   effects,
+  // The operations that still work when the account is at its storage limit. Those with `overdraft` may
+  // exceed the limit slightly, and `internal` allows only calls from other services.
   atLimit: {
     ScheduleKeyDeletion: 'allowed',
     CancelKeyDeletion: 'allowed',
@@ -100,8 +104,10 @@ export const kmsService = defineService({
     ...['ImportKeyMaterial', 'DeleteImportedKeyMaterial', 'ScheduleKeyDeletion', 'CancelKeyDeletion'],
     ...['ConnectCustomKeyStore', 'DisconnectCustomKeyStore', 'DeleteCustomKeyStore'],
   ],
+  // KMS stores no files outside the database.
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
+  // The alerts that the operator sees in the server's status.
   problems: kmsProblems,
   jobs: (kms) => ({ ...kmsJobs(kms), ...keyStoreJobs(kms.stores, kms) }),
   operatorOperations,

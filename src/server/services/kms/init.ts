@@ -86,10 +86,16 @@ async function applyKey(wanted: InitKey, calls: InitCalls, history: InitHistory)
     await calls.call(wanted.enabled ? 'kms.EnableKey' : 'kms.DisableKey', { KeyId });
 }
 
+/**
+ * Returns the names under which an import is recorded in the init history, which persists across restarts.
+ */
 const importSteps = ({ aliases = [] }: InitKey, { account, region }: InitCalls): readonly string[] =>
   aliases.map((alias) => `imported/${account}/${region}/${alias}`);
 
-/** Rejects if an import would bring back material that the tenant has deleted, alone or with its key. */
+/**
+ * Rejects if an import would bring back material that the tenant has deleted, either by itself or by deleting
+ * its key.
+ */
 async function refuseSecondImport(
   wanted: InitKey,
   found: KeyMetadata | undefined,

@@ -14,7 +14,7 @@ import { fixedKeyValues } from './rules/condition-values.ts';
 
 /**
  * Returns a function that tests whether an action on the key is allowed in every possible request of a set of
- * callers. The callers default to the account's root user.
+ * callers. The callers default to the account's root user. `own` has the callers' IAM policies.
  */
 function alwaysAllows(key: KeyRecord) {
   const resource = compileStored(key.policy, 'key');

@@ -2,10 +2,10 @@
  * Limits the customer managed keys of an account in a Region, in any state (KMS developer guide, "Resource
  * quotas": "KMS keys").
  *
- * Keys are counted in memory, because a counter row would serialise all CreateKey calls. The count is
- * reloaded periodically to pick up destroyed keys and the keys of other nodes. The limit can therefore be
- * exceeded by keys that other nodes created since the last reload, and by calls that were in flight during
- * it.
+ * Keys are counted in memory, because a counter in a database row would serialise all CreateKey calls. The
+ * count is reloaded periodically to pick up destroyed keys and the keys of other nodes. The limit can
+ * therefore be exceeded by keys that other nodes created since the last reload, and by calls that were in
+ * flight during it.
  */
 
 import type { AccountRegion } from '../../../base/ids.ts';

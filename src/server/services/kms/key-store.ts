@@ -1,9 +1,9 @@
 /**
  * Defines the database rows of CloudHSM key stores.
  *
- * A store is one row of the table `key-store`, `<account>/<region>/<store id>`. The password of `kmsuser`,
- * with which the store logs in to its cluster, is in the table `store-credential`. It is stored as a token:
- * an encrypted blob that only the engine process can decrypt.
+ * A store is one row of the database table `key-store`, `<account>/<region>/<store id>`. The password of
+ * `kmsuser`, with which the store logs in to its cluster, is in the table `store-credential`. It is stored as
+ * a token: an encrypted blob that only the engine process can decrypt.
  */
 
 import { createHash } from 'node:crypto';
@@ -16,14 +16,14 @@ import type { Rows, RowsChange, Stored } from '../../platform/database/rows-cont
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import type { ExternalStoreRecord } from './external-store.ts';
 
-/** The crypto user that Lockholm logs in as. It is reserved for Lockholm. */
+/** The crypto user that Lockholm logs in as. The name is reserved for this purpose. */
 export const KMS_USER = 'kmsuser';
 
 /**
  * Records who can log in as `kmsuser`.
  * - `given`: Lockholm, and anyone else who has the password that the tenant supplied.
  * - `own`: only Lockholm, which generated the password when it connected.
- * - `discarded`: no one, as receipts of the HSMs confirm.
+ * - `discarded`: no one, as receipts that the HSMs have signed confirm.
  * - `unheard`: like `discarded`, but some HSMs have not confirmed yet. Lockholm keeps the password until they
  *   do.
  * - `destroyed`: Lockholm erased its copy, but no receipt confirms that the HSMs reject the password.
@@ -32,8 +32,8 @@ export type Credential = KeptCredential | DiscardedCredential;
 
 interface SomeCredential {
   /**
-   * When Lockholm received or generated it, in milliseconds since the epoch. Later backups may contain its
-   * token.
+   * When Lockholm received or generated the password, in milliseconds since the epoch. Later backups may
+   * contain its token.
    */
   readonly since: number;
 }
@@ -46,7 +46,7 @@ export interface DiscardedCredential extends SomeCredential {
   readonly receipt: string;
   /** The time in the receipt, in milliseconds since the epoch. */
   readonly time: number;
-  /** Members of the cluster that may still accept the password. */
+  /** The ids of the cluster's HSMs that may still accept the password. */
   readonly notReached: readonly string[];
   /** Receipts of HSMs that were asked later. */
   readonly later?: readonly string[];
@@ -70,9 +70,12 @@ export interface KeyStoreRecord extends AccountRegion {
    */
   readonly trustAnchor: string;
   readonly state: ConnectionStateType;
-  /** Only while the state is FAILED. */
+  /** Present only while the state is FAILED. */
   readonly error?: ConnectionErrorCodeType;
-  /** The event id of the latest connect or disconnect call. Jobs of earlier attempts do nothing. */
+  /**
+   * The event id of the latest connect or disconnect call. A background job that was scheduled by an earlier
+   * call does nothing.
+   */
   readonly attempt: string;
   readonly credential: Credential;
 }
@@ -110,7 +113,9 @@ export const replaceKeyStore = (stored: StoredKeyStore, value: KeyStoreRecord): 
 export const newKeyStoreId = (): string =>
   `cks-${createHash('sha256').update(randomUUID()).digest('hex').slice(0, 17)}`;
 
-/** Names a stored password. `next` is the one that a connection attempt is about to set, or has just set. */
+/**
+ * Names a stored password. `next` is the password that a connection attempt is about to set, or has just set.
+ */
 export type CredentialName = 'current' | 'next';
 export interface CredentialRow {
   /** Base64. */
@@ -176,7 +181,7 @@ export async function dropCredentials(
   return joinChanges(await Promise.all(found));
 }
 
-/** Returns the binding that ties a password's token to one key store. */
+/** Returns the attributes (the binding) that tie a password's token to one key store. */
 export const credentialBinding = ({
   account,
   region,

@@ -30,6 +30,7 @@ export const storeLimitTable = defineTable<Record<string, never>>({
   sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
+  // These rows get the integrity protection of rows that authorization depends on.
   isDeciding: true,
   onReset: 'keep',
   token: 'none',

@@ -1,5 +1,5 @@
 /**
- * Defines the stored form of a KMS key: one authenticated row of the table `key`,
+ * Defines the stored form of a KMS key: one row of the database table `key`,
  * `<account>/<region>/<key id>`. A key has one or more versions of key material, each with an id and a state.
  * One version is current, and rotation adds a version.
  */
@@ -21,20 +21,30 @@ export interface Material {
   readonly id: MaterialId;
   /** Milliseconds since the epoch. */
   readonly created: number;
-  /** Material that is pending rotation was imported and is not yet permanently associated with the key. */
+  /**
+   * `PENDING_ROTATION` means that the material was imported, but that the key has not been rotated to it yet.
+   */
   readonly state: 'CURRENT' | 'NON_CURRENT' | 'PENDING_ROTATION';
-  /** Absent on the first material, and on one that is pending rotation. */
+  /**
+   * The rotation that made this material current. Absent on the first material, and on material that is
+   * pending rotation.
+   */
   readonly rotation?: { readonly type: 'AUTOMATIC' | 'ON_DEMAND'; readonly date: number };
-  /** Present if the material was created because the server's seal was rotated: the seal's new generation. */
+  /**
+   * Present if the material was created because the server's seal was rotated: the number of that rotation.
+   */
   readonly sealGeneration?: number;
   /** Present if and only if the key's origin is EXTERNAL. */
   readonly imported?: ImportedMaterial;
 }
 
 export interface ImportedMaterial {
-  /** False from its deletion or expiry until the same material is imported again. */
+  /**
+   * Whether the server has the material. It is false from the deletion or expiry until the same material is
+   * imported again.
+   */
   readonly present: boolean;
-  /** When it expires, milliseconds since the epoch; absent when it does not. */
+  /** When the material expires, in milliseconds since the epoch. Absent if it never expires. */
   readonly validTo?: number;
   readonly description?: string;
 }
@@ -42,7 +52,10 @@ export interface ImportedMaterial {
 export interface Rotation {
   readonly enabled: boolean;
   readonly periodInDays: number;
-  /** When the next automatic rotation is due, milliseconds since the epoch; kept while disabled. */
+  /**
+   * When the next automatic rotation is due, in milliseconds since the epoch. The value is kept while
+   * rotation is disabled.
+   */
   readonly next: number;
 }
 
@@ -78,7 +91,7 @@ export interface KeyStorePlacement {
   readonly id: string;
   /** The handle of the key in the HSMs. */
   readonly handle: string;
-  /** The lineage of the material, which is the same for every copy in HSMs. */
+  /** The identifier that all copies of this material in HSMs share. */
   readonly lineage: string;
   /**
    * The time by which all HSMs had the key, in milliseconds since the epoch. Backups that started later
@@ -87,7 +100,7 @@ export interface KeyStorePlacement {
   readonly heldSince: number;
 }
 
-/** The members common to keys of all families. */
+/** The members common to all kinds of key. */
 export interface KeyFacts {
   readonly id: KeyId;
   readonly account: AccountId;
@@ -105,11 +118,11 @@ export interface KeyFacts {
   readonly regions?: RelatedRegions;
   /** The stored state. For the effective state, use `stateOf` in rules/key-states.ts. */
   readonly state: StoredKeyState;
-  /** Milliseconds since the epoch; only while the state is PendingDeletion. */
+  /** Milliseconds since the epoch. Present only while the state is PendingDeletion. */
   readonly deletionDate?: number;
   /**
-   * Days between the deletion of the last replica and its own; only while the state is
-   * PendingReplicaDeletion.
+   * The days between the deletion of the last replica and the deletion of this primary key. Present only
+   * while the state is PendingReplicaDeletion.
    */
   readonly deletionWindow?: number;
   /** Present once the HSMs may have erased the material. The deletion can then no longer be cancelled. */
@@ -124,7 +137,9 @@ export interface KeyFacts {
   readonly grants?: number;
 }
 
-/** A union discriminated by key spec and usage, so that code that overlooks a family does not compile. */
+/**
+ * A union discriminated by key spec and usage, so that code that overlooks a kind of key does not compile.
+ */
 export type KeyRecord = KeyFacts & KeyKind;
 
 export const keyTable = defineTable<KeyRecord>({

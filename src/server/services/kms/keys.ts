@@ -35,7 +35,7 @@ export type KeyName = { readonly accountRegion: AccountRegion; readonly arn: str
   | { readonly kind: 'alias'; readonly alias: AliasName }
 );
 
-/** A key's row, with the current record of its custom key store if it has one. */
+/** A key's database row, with the current record of its custom key store if it has one. */
 export type StoredKey = Stored<KeyRecord> & { readonly store?: AnyKeyStore };
 
 /**
@@ -72,7 +72,8 @@ function parseResource(
 ): KeyName {
   const id = parseKeyId(resource);
   if (id !== undefined) return { kind: 'key', accountRegion, id, arn: keyArn(accountRegion, id) };
-  // Terraform takes a NotFoundException to mean that the key is gone.
+  // An alias gets InvalidArnException here, because Terraform would take NotFoundException to mean that the
+  // key is gone.
   if (forms === 'id-or-arn' && resource.startsWith('alias/'))
     throw invalidArn('Key Aliases are not supported for this operation.');
   const alias = parseAliasName(resource);
@@ -81,7 +82,7 @@ function parseResource(
   throw notFound(`Invalid keyId ${shown}`);
 }
 
-/** The phrase that replaces the ARN of another account's key in a refusal. */
+/** The phrase that replaces the ARN of another account's key in an AccessDenied message. */
 export const UNNAMED_KEY = 'this resource';
 
 /** Reads keys, synchronously if their rows are cached. */

@@ -52,25 +52,35 @@ export interface Kms {
   readonly aliases: Aliases;
   readonly grants: Grants;
   readonly materials: Materials;
-  /** Chooses the backend by the origin of each material. */
+  /**
+   * Performs cryptographic operations, in the engine, an HSM or an external key store, according to the key's
+   * origin.
+   */
   readonly backend: KeyBackend;
   readonly generator: MaterialGenerator;
   readonly keyStores: KeyStores;
+  /** Creates keys and random bytes in CloudHSM key stores. */
   readonly storeBackend: StoreBackend;
+  /** The client for the proxies of external key stores. */
   readonly proxies: XksProxies;
   readonly clusters: HsmClusters;
   readonly imports: ImportBackend;
   readonly importKeys: ImportKeys;
   readonly lastUsage: Views['lastUsage'];
+  /** Verifies the attestation documents in the `Recipient` parameter. */
   readonly recipients: Recipients;
   readonly requestQuotas: RequestQuotas;
+  /** Writes audit events for actions that KMS performs by itself. */
   readonly events: ServiceEvents;
   readonly timers: Timers;
   /** Returns whether the server accepts requests for the Region (the setting `regions`). */
   serves(region: Region): boolean;
   /** Starts jobs that were scheduled for now. */
   wake(): void;
-  /** Returns 1 to 1,024 random bytes from the engine, in an envelope if there is a recipient. */
+  /**
+   * Returns 1 to 1,024 random bytes from the engine, encrypted as by `envelope` if a recipient's public key
+   * is given.
+   */
   random(length: number, recipient?: Uint8Array): Promise<Uint8Array>;
   /** Returns CMS EnvelopedData that only the recipient can open, and erases the plaintext. */
   envelope(plaintext: Uint8Array, recipient: Uint8Array): Promise<Uint8Array>;

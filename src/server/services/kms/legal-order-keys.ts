@@ -2,8 +2,9 @@
  * Decrypts KMS ciphertexts to comply with a legal order (docs/audit/legal-orders.md).
  *
  * Policies, grants, quotas and the key's state do not apply here. `decrypt` may therefore be called only by
- * the job of an approved order, or by a restore drill or retrieval on its own copy of the data. This module
- * never uses an HSM, an XKS proxy or a key of another account.
+ * the job that carries out an approved order, or by a temporary server that was restored from a backup (for a
+ * restore drill or `lockholm backup retrieve`). This module never uses an HSM, an XKS proxy or a key of
+ * another account.
  */
 
 import type { EncryptionContext } from '../../../base/aws/encryption-context.ts';
@@ -28,6 +29,7 @@ export interface GivenCiphertext {
   readonly EncryptionAlgorithm?: 'SYMMETRIC_DEFAULT' | 'RSAES_OAEP_SHA_1' | 'RSAES_OAEP_SHA_256';
 }
 
+/** The reasons that an order's report gives for an item that is not decrypted. */
 const statements = {
   otherAccount: { kind: 'refused', reason: 'The key belongs to an account that the order does not name.' },
   connectedStore: {
@@ -60,8 +62,8 @@ const statements = {
 export const isDestroyedMaterial = (obstacle: Withholding): boolean => obstacle === statements.destroyed;
 
 /**
- * Returns the material that a ciphertext names, '' for RSA, or undefined if it is not a ciphertext of its
- * `KeyId`.
+ * Returns the id of the key material that a ciphertext names. An RSA ciphertext names no material, so the
+ * result is ''. Returns undefined if the ciphertext cannot belong to its `KeyId`.
  */
 export function materialIdOf(given: GivenCiphertext): string | undefined {
   const { KeyId, CiphertextBlob, EncryptionAlgorithm = 'SYMMETRIC_DEFAULT', EncryptionContext = {} } = given;

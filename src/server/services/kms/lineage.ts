@@ -2,14 +2,15 @@
  * Records the lineage of key material: where each material was generated, copied, imported and destroyed. The
  * custody report reads these records to determine who may have a copy.
  *
- * Records are rows of the table `lineage`, which are written once and never deleted. Their ids are
+ * Records are rows of the database table `lineage`, which are written once and never deleted. Their ids are
  * `<account>/<region>/<key id>/<material
  * id>/<time>-<event>`. For events that can repeat, the id ends in `<time>-<version>-<event>`. The version is
  * that of the key's row after the event, so that events within one millisecond stay in order.
  *
  * The table also holds two indexes:
  * - `<account>/fingerprint/<fingerprint>/<region>/<key id>/<material
- *   id>` finds equal material within an account. The word `fingerprint` cannot collide with a Region.
+ *   id>` finds equal material within an account. A fingerprint is an HMAC of the material. The word
+ *   `fingerprint` cannot collide with a Region.
  * - `arrival/<SHA-256 of the wrapped bytes>/<account>/<region>/<key id>/<material id>` finds the keys that
  *   imported an HSM's export (see export-receipts.ts).
  */
@@ -25,7 +26,8 @@ import type { StoredKey } from './keys.ts';
 
 /**
  * A place that holds the material, and the key that protects it there (`clear` for none). `store` is the
- * database. `outside` represents the unknown parties that supplied imported material or had it before.
+ * database, and `domain-key` is the server's key under which the engine encrypts stored material. `outside`
+ * represents the unknown parties that supplied imported material or had it before.
  */
 export interface Holder {
   readonly place: 'engine' | 'store' | 'outside' | `hsm:${string}`;
@@ -39,7 +41,10 @@ export interface ImportRecord {
   readonly wrappedHash: string;
   /** SHA-256 of the public key (SPKI, DER) that they were wrapped under, hexadecimal. */
   readonly publicKeyHash: string;
-  /** The signed receipt of the HSM that wrapped it, base64; null when it came from outside. */
+  /**
+   * The signed receipt of the HSM that wrapped it, in base64. Null if the material came from outside the
+   * server.
+   */
   readonly receipt: string | null;
   /** The exported key, as the receipt describes it. */
   readonly from?: HsmExportRecord;
@@ -49,7 +54,7 @@ export interface ImportRecord {
 export interface HsmExportRecord {
   readonly clusterId: string;
   readonly hsmId: string;
-  /** The lineage of the material, which is the same for every copy in HSMs. */
+  /** The identifier that all copies of this material in HSMs share. */
   readonly lineage: string;
   /** The handle of the key in the HSMs, 16 hexadecimal digits. */
   readonly handle: string;
@@ -59,8 +64,8 @@ export interface HsmExportRecord {
 
 export interface LineageRecord {
   /**
-   * `made`: generated here. `replicated`: copied from a related key. `deleted` and `expired`: imported
-   * material was removed, on demand or at its expiry. `destroyed`: removed with its key.
+   * `made`: generated here. `replicated`: copied from the primary of a multi-Region key. `deleted` and
+   * `expired`: imported material was removed, on demand or at its expiry. `destroyed`: removed with its key.
    */
   readonly event: 'made' | 'replicated' | 'imported' | 'deleted' | 'expired' | 'destroyed';
   /** Milliseconds since the epoch. */
@@ -134,8 +139,8 @@ export const recordGenerated = (
   );
 
 /**
- * Returns the change that records material copied from a related key. An earlier replica in the same Region
- * may already have indexed its fingerprint.
+ * Returns the change that records material that was copied to a replica of a multi-Region key. An earlier
+ * replica in the same Region may already have indexed its fingerprint.
  */
 export async function recordReplicated(
   rows: Rows,
@@ -158,7 +163,8 @@ export async function fingerprintOf(rows: Rows, key: KeyName, materialId: string
 }
 
 /**
- * Records material that only the HSMs of a cluster have seen. Their lineage identifies it, not a fingerprint.
+ * Records material that only the HSMs of a cluster have seen. It has no fingerprint, and is identified by the
+ * HSMs' own identifier (`lineage`).
  */
 export function recordGeneratedInHsm(
   key: KeyName,
@@ -184,8 +190,9 @@ const indexOnce = async (rows: Rows, id: string): Promise<RowsChange> =>
   (await rows.get(lineageIds, id)) === undefined ? lineageIds.insert(id, {}) : {};
 
 /**
- * Returns the change that records an import. `before` lists the holders in an HSM's receipt; without one, the
- * material came from `outside`. Holders recorded by earlier imports are kept.
+ * Returns the change that records an import. `before` lists the earlier holders according to an HSM's
+ * receipt. If there is no receipt, the earlier holder is `outside`. Holders recorded by earlier imports are
+ * kept.
  */
 export async function recordImported(
   rows: Rows,
@@ -229,7 +236,8 @@ export async function* allImports(rows: Rows): AsyncGenerator<{ account: string;
 
 /**
  * Returns the change that records the removal of material from the engine and the database. Other holders
- * stay on record, except HSMs if `erasure` confirms that all of them erased it.
+ * stay on record, but HSMs are dropped if `erasure` confirms that all HSMs of the cluster have erased the
+ * material.
  */
 export async function recordDestroyed(
   rows: Rows,

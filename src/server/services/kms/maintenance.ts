@@ -1,7 +1,7 @@
 /**
  * The background jobs of KMS keys: automatic rotation, scheduled deletion, and the expiry of imported
- * material and import keys. Each job rereads its rows, so an action that was cancelled meanwhile is not
- * carried out.
+ * material and import keys. Each job rereads its database rows, so an action that was cancelled meanwhile is
+ * not carried out.
  */
 
 import { assertDefined, parseKeyId } from '../../../base/ids.ts';
@@ -48,14 +48,15 @@ export async function rotateWhenDue(timer: KeyTimer, kms: Kms): Promise<void> {
 }
 
 /**
- * Schedules a separate job to erase deleted rows. An erasure waits for any running snapshot. If these jobs
- * waited for it themselves, a few of them could occupy all slots of the job runner.
+ * Schedules a separate job to erase deleted rows, which makes them unrecoverable from the database's files.
+ * An erasure waits for any running read snapshot. If the jobs in this file waited for it themselves, a few of
+ * them could keep all other jobs from running.
  */
 const eraseSoon = (now: number, { rows, timers }: Kms): Promise<void> => rows.commit(timers.eraseAt(now));
 
 /**
- * Destroys a key if its deletion date has passed by `now`, a trusted clock reading. Deletes its tokens,
- * import keys, aliases, grants and its own row, but keeps its lineage.
+ * Destroys a key if its deletion date has passed by `now`, a trusted clock reading. Deletes its encrypted
+ * material, import keys, aliases, grants and its own row, but keeps the history of its material (lineage).
  */
 export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Promise<void> {
   const stored = await find(timer, kms);
@@ -78,6 +79,7 @@ export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Pr
     keyTable.delete(stored),
     await releaseExternalKey(kms.rows, key),
     await retireKeyId(kms.rows, key),
+    // Replicas share the ciphertexts that were adopted in a migration, so only the last key drops them.
     relatedArns(key).length === 0 ? await scheduleDropAdopted(kms.rows, key, event.time) : {},
     await kms.timers.cancelRotation(kms.rows, key, event.time),
   );
@@ -110,8 +112,8 @@ function makeDeletionFinal(stored: StoredKey, kms: Kms): Promise<void> {
 }
 
 /**
- * Returns the change that removes a destroyed key from its related keys. This can start the waiting period of
- * a primary key that was pending replica deletion.
+ * Returns the change that removes a destroyed multi-Region key from the records of its primary key and
+ * replicas. This can start the waiting period of a primary key that was pending replica deletion.
  */
 async function detachFromRelatedKeys(destroyed: KeyRecord, time: number, kms: Kms): Promise<RowsChange> {
   const changes = (await relatedKeys(destroyed, kms)).map((related) => {

@@ -12,8 +12,8 @@ import { managedKeyPolicy } from './rules/key-policy.ts';
 import { type ManagedService, managedAlias } from './rules/managed-services.ts';
 
 /**
- * Creates the service's key and alias, and returns the key. If a concurrent call was first, returns that
- * call's key.
+ * Creates the service's key and alias, and returns the key. If a concurrent call has created the key first,
+ * returns that key.
  */
 export async function managedKey(
   service: ManagedService,

@@ -1,7 +1,7 @@
 /**
  * Stores key material, and resolves it to the handles that backends use.
  *
- * Each version of a key's material is a row of the table `material`,
+ * Each version of a key's material is a row of the database table `material`,
  * `<account>/<region>/<key id>/<material id>`. The row holds a token: the material encrypted so that only the
  * engine process can decrypt it. A key in a CloudHSM key store has no such row; its own row records where the
  * material is.
@@ -29,7 +29,8 @@ export interface MaterialRow {
 export const materialTable = defineRenewedTable<MaterialRow>({
   name: 'material',
   sinceSchema: 9,
-  // The server renews only AWS managed keys. Each account rotates its other keys itself.
+  // After a rotation of the seal, the server rotates only AWS managed keys. Each account rotates its other
+  // keys itself.
   secret: { kind: 'key-material', renewal: 'by-server' },
   backup: 'sync',
   isDeciding: true,
@@ -53,8 +54,8 @@ export const materialRowId = (
 
 /**
  * Returns the id of the material for new ciphertexts. `withheld` has the row ids of material that is not
- * backed up yet. If the current material is among them, the newest earlier material that is backed up is
- * used, if any.
+ * backed up yet. New ciphertexts avoid such material, because they could not be decrypted after a restore. If
+ * the current material is among them, the newest earlier material that is backed up is used, if any.
  */
 export function usableMaterialId(
   key: KeyRecord,
@@ -169,7 +170,7 @@ function withExternalKey(key: KeyRecord, inner: TokenMaterial): ExternalMaterial
 }
 
 function present(key: KeyRecord, handle: MaterialHandle | undefined): MaterialHandle {
-  // The material was deleted since the key's row was read.
+  // Imported material can be missing if it was deleted after the key's row was read.
   if (handle === undefined && key.origin === 'EXTERNAL')
     throw invalidState(`${arnOf(key)} is pending import.`);
   if (handle === undefined) throw new Error(`the current material of key ${key.id} is not in the store`);

@@ -1,6 +1,6 @@
 /**
- * Builds the database changes that create a KMS key of each origin. They insert the key's row and, unless the
- * material will be imported, record its first material and the lineage (history) of that material.
+ * Builds the database changes that create a KMS key of each origin. They insert the key's database row and,
+ * unless the material will be imported, record its first material and the lineage (history) of that material.
  */
 
 import type { KeyKind } from '../../../base/aws/key-specs.ts';
@@ -38,7 +38,10 @@ export interface NewKey {
   readonly change: RowsChange;
 }
 
-/** The delay before checking for an orphaned HSM key. It exceeds the duration of any CreateKey call. */
+/**
+ * The delay before checking for an orphaned HSM key, which is left if the KMS key is never committed. It
+ * exceeds the duration of any CreateKey call.
+ */
 const ORPHAN_MS = 10 * 60_000;
 
 /**
@@ -49,7 +52,7 @@ export function newKey(kms: Kms, traits: NewKeyTraits, when: When, rotate = fals
   return newKeyInEngine(kms, withOwnOrigin(traits), when, rotate);
 }
 
-/** Like `newKey`, with the material that a test chose. */
+/** Like `newKey`, with material that the caller chose, which only a development server allows. */
 export const newChosenKey = (
   kms: Kms,
   traits: NewKeyTraits,
@@ -145,6 +148,7 @@ export async function newKeyInExternalStore(
   return { record, change: joinChanges(change, claim, externalStoreTable.expect(stored)) };
 }
 
+/** Returns the rotation fields of a new key. */
 const unrotated = (enabled: boolean, { time }: When) => ({
   rotation: {
     enabled,

@@ -16,11 +16,13 @@ export interface When {
   readonly eventId: string;
 }
 
-/** Returns the branded id of new material. Throws TypeError if the backend returned a malformed one. */
+/**
+ * Validates the id of new material, and returns it as a `MaterialId`. Throws TypeError if it is malformed.
+ */
 export const materialIdOf = (made: Pick<NewMaterial, 'materialId'>) =>
   assertDefined(parseMaterialId(made.materialId), 'key material id');
 
-/** Returns the change that stores a token and its first lineage record. */
+/** Returns the change that stores the encrypted material (its token) and its first lineage record. */
 export const putMaterial = (
   key: Pick<KeyRecord, 'account' | 'region' | 'id'>,
   made: NewMaterial,
@@ -31,7 +33,7 @@ export const putMaterial = (
     recordGenerated(key, made.materialId, made.fingerprint, when),
   );
 
-/** Converts new material to the value of its row. */
+/** Converts new material to the value of its database row. */
 export const storedMaterial = (made: NewMaterial): MaterialRow => ({
   token: Buffer.from(made.token).toString('base64'),
 });

@@ -1,10 +1,10 @@
 /**
- * The types with which KMS operations are declared. A declaration is called a row, because it is one entry in
- * the table of operations; it is not a database row.
+ * The types with which KMS operations are declared. In the code, a declaration is often called `row`, because
+ * it is one entry in the table of operations. It is not a database row.
  *
- * A row states what the request pipeline and behaviour.ts check before the operation's own function runs:
- * which input member names the key and in which forms, which key states are allowed, and which permission is
- * needed. It also lists the request parameters that the audit log shows.
+ * A declaration states what the request pipeline and behaviour.ts check before the operation's own function
+ * runs: which input member names the key and in which forms, which key states are allowed, and which
+ * permission is needed. It also lists the request parameters that the audit log shows.
  */
 
 import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
@@ -21,7 +21,8 @@ interface Common<Input> {
   readonly action: KeyRule['action'];
   readonly readOnly: boolean;
   /**
-   * Input members that CloudTrail shows as request parameters. Never plaintext, ciphertext, keys or tokens.
+   * Input members that CloudTrail shows as request parameters. They must never include plaintext, ciphertext,
+   * keys or tokens.
    */
   readonly audit: readonly (keyof Input & string)[];
   /** Maps each condition key of the request to the input member that holds its value. */
@@ -40,7 +41,9 @@ export interface KeyRow<Input, Output, Usage extends KeyUsageType = KeyUsageType
   extends Common<Input>,
     KeyRule {
   readonly kind: 'key';
+  /** The input member that names the key. */
   readonly key: keyof Input & string;
+  /** Whether that member may also be an alias. */
   readonly forms: KeyForms;
   /**
    * The input member that names an algorithm, which the key must support. It defaults to SYMMETRIC_DEFAULT.
@@ -61,7 +64,10 @@ export interface AccountRow<Input, Output> extends Common<Input> {
   resource?(input: Input, call: KmsCall): string;
   /** The key that a request creates, for condition keys. */
   newKey?(input: Input, call: KmsCall): ConditionSource['newKey'];
-  /** See `Operation.modelled`. */
+  /**
+   * Returns the input without any extension that AWS's model would reject. The result is validated and
+   * logged.
+   */
   modelled?(input: Input, kms: Kms): Input;
   run(input: Input, call: KmsCall, kms: Kms): MaybePromise<Output>;
 }
@@ -73,7 +79,10 @@ export interface StoreRow<Input, Output> extends Common<Input> {
   runExternal(input: Input, call: KmsCall, store: StoredExternalStore, kms: Kms): MaybePromise<Output>;
 }
 
-/** An operation that resolves its own targets. The first target has the row's `action`. */
+/**
+ * An operation that finds its own resources, and lists the permissions (targets) to check. The first target
+ * has the declaration's `action`.
+ */
 export interface CustomRow<Input, Output, Found> extends Common<Input> {
   readonly kind: 'custom';
   find(input: Input, call: KmsCall, kms: Kms): MaybePromise<Found>;

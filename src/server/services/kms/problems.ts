@@ -25,8 +25,8 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
     },
     ExternalKeyStoreFailing: {
       level: 'warning',
-      // One failed call is reported for 15 minutes. The delay is longer, so that a single failure raises no
-      // alert.
+      // One failed call marks its store as failing for 15 minutes. The alert waits longer, so that a single
+      // failure raises no alert.
       minutes: 20,
       summary: 'The latest call to the proxy of a connected external key store has failed.',
       advice:

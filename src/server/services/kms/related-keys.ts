@@ -1,10 +1,10 @@
 /**
- * Keeps the related keys of a multi-Region key consistent (KMS developer guide, "Multi-Region keys in AWS
- * KMS").
+ * Keeps the related keys of a multi-Region key, that is, its primary key and replicas, consistent (KMS
+ * developer guide, "Multi-Region keys in AWS KMS").
  *
- * The primary key and each replica have their own row, which repeats the shared properties: Regions, key
- * material and rotation. A change to any of these commits the rows of all related keys together, so that they
- * never differ.
+ * The primary key and each replica have their own database row, which repeats the shared properties: Regions,
+ * key material and rotation. A change to any of these commits the rows of all related keys together, so that
+ * they never differ.
  */
 
 import { keyArn, type Region } from '../../../base/ids.ts';
@@ -93,7 +93,7 @@ export const withPrimary = (regions: RelatedRegions, primary: Region): RelatedRe
 
 /**
  * Returns the Regions after the key in `gone` was destroyed. If it was the primary key, the first replica is
- * promoted; that can happen only in a restored store.
+ * promoted; that can happen only in a database that was restored from a backup.
  */
 export function withoutRegion({ primary, replicas }: RelatedRegions, gone: Region): RelatedRegions {
   const [first = primary, ...others] = replicas;

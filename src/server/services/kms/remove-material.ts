@@ -1,6 +1,6 @@
 /**
- * Removes key material from its backend and from the database. The caller must then run or schedule
- * `kms.erase`, which makes the deleted rows unrecoverable.
+ * Removes key material from its backend (the engine or an HSM cluster) and from the database. The caller must
+ * then run or schedule `kms.erase`, which makes the deleted rows unrecoverable.
  */
 
 import type { MaterialId } from '../../../base/ids.ts';
@@ -19,8 +19,8 @@ import { withoutMaterial } from './rules/imported-material.ts';
 const RETRY_MS = 60_000;
 
 /**
- * Removes the material from its backend at once, and returns the change that deletes its token and updates
- * its lineage.
+ * Removes the material from its backend at once, and returns the change that deletes its encrypted copy from
+ * the database and records the removal in its history.
  */
 export async function dropMaterial(
   kms: Kms,
@@ -54,7 +54,7 @@ export async function removeMaterial(
   const key = withoutMaterial(stored.value, id);
   const dropped = await dropMaterial(kms, stored, id, why, when);
   if (hasMaterial(key, id)) return { key, change: joinChanges(replaceKey(stored, key), dropped) };
-  // Replicas lose the pending material too.
+  // The material was still pending rotation, so the key no longer lists it. Remove it from the replicas too.
   const holding = (await relatedKeys(key, kms)).filter(({ value }) => hasMaterial(value, id, true));
   const relatedChanges = await Promise.all(holding.map((each) => dropMaterial(kms, each, id, why, when)));
   return {

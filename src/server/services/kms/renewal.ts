@@ -14,9 +14,10 @@ export const managedKeyRenewer: Renewer<MaterialRow, Kms> = {
     const stored = await kms.rows.get(keyTable, id.slice(0, id.lastIndexOf('/')));
     if (stored?.value.manager !== 'AWS') return;
     const previous = currentMaterial(stored.value);
+    // This runs for each stored material. Rotate only for the current one, and once per rotation of the seal.
     if (id !== materialRowId(stored.value, previous.id) || previous.sealGeneration === sealGeneration) return;
     const event = kms.events.begin();
-    // An automatic rotation would move the date of the next one.
+    // Rotate "on demand", because an automatic rotation would move the date of the next automatic rotation.
     const { key, change } = await rotateMaterial(kms, stored, 'ON_DEMAND', event, { sealGeneration });
     await kms.events.commit(change, {
       ...event,

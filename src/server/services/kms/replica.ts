@@ -18,8 +18,8 @@ import { withState } from './rules/imported-material.ts';
 export type ReplicaTraits = { readonly region: Region } & Pick<KeyRecord, 'description' | 'policy' | 'tags'>;
 
 /**
- * Builds a replica's record. `traits` are its independent properties. Imported material must be imported
- * again.
+ * Builds a replica's record. `traits` are the properties that it does not share with the primary key.
+ * Imported material is not copied: it must be imported into the replica too.
  */
 export function replicaOf(primary: KeyRecord, traits: ReplicaTraits, time: number): KeyRecord {
   const { grants: _, ...key } = withoutDeletion(primary);
@@ -28,7 +28,10 @@ export function replicaOf(primary: KeyRecord, traits: ReplicaTraits, time: numbe
   return withState(replica, 'Enabled');
 }
 
-/** Returns the change that stores the replica with its key material, and updates the related keys. */
+/**
+ * Returns the change that stores the replica with its key material, and adds its Region to the primary key
+ * and the other replicas.
+ */
 export async function putReplica(
   kms: Kms,
   primary: StoredKey,
@@ -66,7 +69,10 @@ function requireToken(
   return material;
 }
 
-/** Returns the change that stores a replica's copy of one material, with its lineage. */
+/**
+ * Returns the change that stores a replica's copy of one material, with a record of the copy in the
+ * material's history.
+ */
 export const putReplicated = async (
   replica: KeyRecord,
   material: NewMaterial,

@@ -67,6 +67,7 @@ const cryptographic: ReadonlySet<string> = new Set([
   'VerifyMac',
 ]);
 
+/** Requests per second with symmetric and HMAC keys, except in the Regions listed below. */
 const SYMMETRIC = 10_000;
 const symmetricByRegion: Readonly<Record<string, number>> = {
   'us-east-1': 100_000,
@@ -79,14 +80,18 @@ const symmetricByRegion: Readonly<Record<string, number>> = {
   'eu-central-1': 20_000,
   'eu-west-2': 20_000,
 };
+/** Requests per second for each type of asymmetric key. */
 const KEY_PAIR_TYPE = 1000;
+/** Requests per second for each custom key store. */
 const KEY_STORE = 1800;
 
 const DATA_KEY_PAIR = 'GenerateDataKeyPair';
 const ECC_DATA_KEY_PAIRS = 100;
 const rsaDataKeyPairs: Readonly<Record<string, number>> = { RSA_2048: 20, RSA_3072: 4, RSA_4096: 1 };
 
-/** Quotas keyed by operation. AWS publishes none for operations that are missing here. */
+/**
+ * The requests per second for all other operations. AWS publishes none for operations that are missing here.
+ */
 const others: Readonly<Record<string, number>> = {
   CancelKeyDeletion: 5,
   ConnectCustomKeyStore: 5,

@@ -27,7 +27,9 @@ export const keyResource = regionalResource({
     untag: (KeyId, TagKeys) => ['UntagResource', { KeyId, TagKeys }],
   },
   policy: { of: ({ policy }) => policy },
+  // A KMS key is not itself encrypted under another KMS key.
   encryptedUnder: 'none',
+  // What a legal order can obtain of this resource.
   disclosure: {
     withheld: 'Key material is never disclosed. An order can name content that is encrypted under the key.',
   },

@@ -96,7 +96,10 @@ export function bindKms(parts: KmsParts): Kms {
   };
 }
 
-/** Returns the handlers, by job kind, for key rotation, destruction, expiry and erasure. */
+/**
+ * Returns the handlers, by job kind, for key rotation, destruction, expiry and erasure. A `destructive` job
+ * cannot be undone, and so is held back after a jump of the system clock.
+ */
 export const kmsJobs = (kms: Kms) =>
   handlersOf<KeyJobs>({
     'rotate-key': { destructive: false, run: (job) => rotateWhenDue(job, kms) },
@@ -114,7 +117,8 @@ export async function startKms(platform: Platform) {
   const { dev, regions } = live.current;
   const warn = log.warn.bind(log);
   let directory: HsmClusters | undefined;
-  // A restore drill finds no clusters, because their addresses belong to the HSMs of the production server.
+  // During a restore drill, no HSM cluster is found, because the clusters' addresses belong to the HSMs of
+  // the production server.
   const clusters: HsmClusters = {
     find: async (...name) => (platform.backup.isDrill() ? undefined : directory?.find(...name)),
     awaitBackup: async (...name) => directory?.awaitBackup(...name),
@@ -131,8 +135,8 @@ export async function startKms(platform: Platform) {
   platform.onReady(() => void stores.connections.warm());
   platform.feed.watch(keyStoreTable, () => stores.connections.closeEnded());
   platform.feed.watch(materialTable, (changes) => {
-    // Clear the engines' caches in the background: no call can use a deleted token, so none has to wait. An
-    // engine that fails is restarted with an empty cache.
+    // When key material is deleted, clear the engines' caches in the background. No call can use the deleted
+    // material any more, so no call has to wait. An engine that fails is restarted with an empty cache.
     if (hasDeletion(changes)) engine.call('forgetAll', {}).catch(() => undefined);
   });
   const kms = bindKms({

@@ -28,12 +28,16 @@ interface StoreTimer extends AccountRegion {
 }
 
 export interface AttemptTimer extends StoreTimer {
+  /** Identifies the connect or disconnect call. The job does nothing if a later call has been made. */
   readonly attempt: string;
 }
 
 export interface OrphanTimer extends StoreTimer {
   readonly keyId: string;
-  /** Set if a caller chose the id, so that other attempts may have generated keys with the same label. */
+  /**
+   * Set if a caller chose the id, in which case other CreateKey attempts may have generated HSM keys with the
+   * same label.
+   */
   readonly isIdChosen?: true;
 }
 
@@ -97,13 +101,16 @@ export const timers = {
   /** Schedules the deletion of the HSM key for `keyId`, which happens only if that KMS key does not exist. */
   dropOrphanAt: (store: StoreName, keyId: string, due: number, isIdChosen = false) =>
     schedule(DROP_ORPHAN, store.id, { ...ofStore(store), keyId, ...(isIdChosen && { isIdChosen }) }, due),
-  /** Schedules the deletion of the adopted ciphertexts of a destroyed key. */
+  /**
+   * Schedules the deletion of a destroyed key's adopted ciphertexts, which stand in for the ciphertexts of
+   * another KMS after a migration.
+   */
   dropAdoptedAt: (timer: AdoptedTimer, due: number) => schedule('drop-adopted', timer.keyId, timer, due),
   /** Schedules the next try to connect the store, for its current `attempt`. */
   connectAt: (store: KeyStoreRecord, due: number) =>
     schedule('connect-key-store', store.id, { ...ofStore(store), attempt: store.attempt }, due),
   disconnectAt: (store: KeyStoreRecord, due: number) =>
     schedule('disconnect-key-store', store.id, { ...ofStore(store), attempt: store.attempt }, due),
-  /** Schedules the erasure of deleted rows from the database. */
+  /** Schedules the erasure of deleted rows, which makes them unrecoverable from the database's files. */
   eraseAt: (due: number) => schedule(ERASE, 'store', {}, due),
 };

@@ -1,7 +1,7 @@
 /**
- * Verifies certificate chains of attestation documents (RFC 5280, section 6.1). Only the subset that these
- * chains need is implemented: every signature is ECDSA with P-384 and SHA-384, and there are no policies,
- * name constraints or revocation lists.
+ * Verifies certificate chains of the attestation documents of Nitro Enclaves and NitroTPM (RFC 5280, section
+ * 6.1). Only the subset that these chains need is implemented: every signature is ECDSA with P-384 and
+ * SHA-384, and there are no policies, name constraints or revocation lists.
  */
 import { type KeyObject, verify, X509Certificate } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -14,9 +14,10 @@ const BASIC_CONSTRAINTS = '2.5.29.19';
 const KEY_USAGE = '2.5.29.15';
 const SUPPORTED_EXTENSIONS: readonly string[] = [BASIC_CONSTRAINTS, KEY_USAGE];
 
-/** Runs on the thread pool, because a signature with P-384 takes up to a millisecond. */
+/** Verifies a signature on the thread pool, because a signature with P-384 takes up to a millisecond. */
 const verifyAsync = promisify(verify);
 
+/** One certificate of a chain. `usage` has its key usage flags. */
 interface Link {
   readonly certificate: X509Certificate;
   readonly parsed: Certificate;
@@ -91,7 +92,7 @@ function requireUsable({ certificate, parsed, usage, constraints }: Link, below:
   const isSupported = extensions.every(
     ({ extnID, critical }) => !critical || SUPPORTED_EXTENSIONS.includes(extnID),
   );
-  // The last certificate does not count as part of the path.
+  // The path length is `below - 1`, because the last certificate does not count as part of the path.
   if ((usage & needed) === 0 || cA !== below > 0 || pathLenConstraint < below - 1 || !isSupported)
     throw new InvalidDocument('one of its certificates is not valid for this purpose');
 }

@@ -53,7 +53,10 @@ export class Recipients {
     return verifying;
   }
 
-  /** Returns the value of `kms:RecipientAttestation:...` in hexadecimal. `key` is in lower case. */
+  /**
+   * Returns the value of a condition key `kms:RecipientAttestation:...`, which is one of the document's
+   * platform configuration registers (PCRs), in hexadecimal. `key` is the condition key in lower case.
+   */
   async measurement(info: RecipientInfo, key: string, call: CallContext): Promise<ConditionValues> {
     const { document } = await this.verify(info, call);
     const name = key.slice(PREFIX.length);

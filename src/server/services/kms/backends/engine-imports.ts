@@ -10,8 +10,8 @@ import type { KeyRecord } from '../key.ts';
 import { materialBinding } from './engine.ts';
 
 /**
- * Returns the binding that ties an import key's token to its KMS key, its wrapping parameters and its own
- * public key.
+ * Returns the attributes (the binding) to which the encrypted form of a private import key is tied: its KMS
+ * key, its wrapping parameters and its own public key.
  */
 export const importKeyBinding = (
   key: Pick<KeyRecord, 'id' | 'account' | 'region' | 'multiRegion'>,
@@ -29,11 +29,17 @@ export const importKeyBinding = (
   origin: 'EXTERNAL',
 });
 
-/** No real table has this name, so the MAC of an import token cannot pass as a row MAC. */
+/**
+ * The import token, which GetParametersForImport gives to the client, is authenticated as if it were a
+ * database row of this table. No real table has this name, so its MAC cannot pass as the MAC of a row.
+ */
 const TOKEN_TABLE = 'import-token';
 const tokenRow = (id: string, content: Uint8Array) => ({ table: TOKEN_TABLE, id, version: 1, content });
 
-/** Creates the import backend. It authenticates import tokens with the engine's row MAC. */
+/**
+ * Creates the import backend. It authenticates import tokens with the MAC that the engine uses for database
+ * rows.
+ */
 export function engineImports(engine: Engine): ImportBackend {
   return {
     async createKey(key, wrapping) {

@@ -61,6 +61,7 @@ export const engineMaterialGenerator = (engine: Engine): MaterialGenerator => ({
 
 /** Creates the backend that forwards each use to the engine. */
 export function engineBackend(engine: Engine): KeyBackend<TokenMaterial> {
+  // The record of a use, for the audit log. Only HSMs count the uses of a key, so the counter is 0.
   const used = ({ keyArn, materialId }: TokenMaterial) => ({
     keyArn,
     materialId,

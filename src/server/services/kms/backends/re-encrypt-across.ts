@@ -3,8 +3,8 @@ import type { DecryptionRequest, EncryptionRequest, KeyBackend, UseCause } from 
 type Uses<Handle> = Pick<KeyBackend<Handle>, 'use'>;
 
 /**
- * Re-encrypts between keys held in different places. The plaintext passes through this process and is then
- * erased.
+ * Re-encrypts between keys that are held in different places, such as the engine and an HSM. The plaintext
+ * passes through this process and is then erased.
  */
 export async function reEncryptAcrossBackends<Source, Destination>(
   from: Uses<Source>,
@@ -21,7 +21,8 @@ export async function reEncryptAcrossBackends<Source, Destination>(
     const encrypted = await to.use(destination, { ...encryption, plaintext }, call);
     return { ciphertext: encrypted.reply.ciphertext, uses: [decrypted.use, encrypted.use] };
   } catch (error) {
-    // The source backend has counted this use. Record it, or the counters in the audit log would show a gap.
+    // Record the decryption although the call fails. An HSM numbers each use of a key, and the numbers in the
+    // audit log would otherwise show a gap.
     call.record.uses.push(decrypted.use);
     throw error;
   } finally {

@@ -9,8 +9,8 @@ import { reEncryptAcrossBackends } from './re-encrypt-across.ts';
 type Backends = { readonly [Name in BackendName]: KeyBackend<Extract<MaterialHandle, { backend: Name }>> };
 
 /**
- * Whether a backend can encrypt its reply to an attested recipient. If it cannot, the engine encrypts the
- * reply.
+ * Whether a backend can encrypt its reply to the `Recipient` of a request, such as a Nitro enclave. If the
+ * backend cannot, the engine encrypts the reply.
  */
 const canEncryptToRecipient: Readonly<Record<BackendName, boolean>> = {
   engine: true,

@@ -48,8 +48,9 @@ export type BoundKeyStores = ReturnType<typeof bindKeyStores>;
 export const keyStoreJobs = (parts: StoreParts, { keys }: Kms) =>
   handlersOf<StoreJobs>({
     'connect-key-store': { destructive: false, run: (job) => connectStore(job, parts) },
-    // Not marked destructive: a request triggers the disconnect, so it does not depend on the clock.
+    // A `destructive` job cannot be undone, and so is held back after a jump of the system clock. This job
+    // need not wait, because a request triggers the disconnect, and not a date.
     'disconnect-key-store': { destructive: false, run: (job) => disconnectStore(job, parts) },
-    // Not destructive: its KMS key does not exist.
+    // Not destructive: the job deletes only an HSM key whose KMS key does not exist.
     'drop-orphan-key': { destructive: false, run: (job) => dropOrphan(job, keys, parts) },
   });

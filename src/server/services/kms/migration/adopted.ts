@@ -85,7 +85,8 @@ export async function adopt(
   key: Stored<KeyRecord> | undefined,
   { old, ciphertext }: Readonly<Record<'old' | 'ciphertext', Uint8Array>>,
 ): Promise<RowsChange> {
-  // Only a migrated key has the record from which the custody report shows what the source has seen.
+  // Require a migrated key. Only such a key has a record of its source, which the custody report needs in
+  // order to show that the source has seen the plaintext.
   if (key === undefined || (await findKeyExposure(rows, key.value)) === undefined)
     throw validationError(
       'CiphertextBlob must be a ciphertext of a migrated key of this account and Region.',
@@ -100,8 +101,8 @@ export async function adopt(
 }
 
 /**
- * Returns whether this server produced the ciphertext. It reads the lineage, which outlives a key, so that
- * the ciphertexts of a destroyed key cannot be adopted either.
+ * Returns whether this server produced the ciphertext. It reads the history of key material (lineage), which
+ * outlives a key, so that the ciphertexts of a destroyed key cannot be adopted either.
  */
 async function wasMadeHere(rows: Rows, ciphertext: Uint8Array): Promise<boolean> {
   const header = parseHeader(ciphertext);
@@ -109,7 +110,10 @@ async function wasMadeHere(rows: Rows, ciphertext: Uint8Array): Promise<boolean>
   return hasRowsInAnyRegion(rows, lineageIds, header.account, `${header.keyId}/${header.materialId}/`);
 }
 
-/** Schedules the deletion of a key's adopted ciphertexts. The key MUST have no related keys left. */
+/**
+ * Schedules the deletion of a key's adopted ciphertexts. If it is a multi-Region key, it MUST be the last of
+ * its related keys.
+ */
 export const scheduleDropAdopted = async (rows: Rows, key: KeyRecord, now: number): Promise<RowsChange> =>
   (await findKeyExposure(rows, key))
     ? timers.dropAdoptedAt({ account: key.account, keyId: key.id }, now)

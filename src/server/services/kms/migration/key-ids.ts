@@ -3,8 +3,8 @@
  * (docs/internals/decisions/migration.md).
  *
  * An account must never use a key id twice, because the new key would inherit the policies and applications
- * that refer to the old one. The lineage records of key material outlive their key, and so prove that its id
- * was used. The table `key-id` covers destroyed keys that never had material.
+ * that refer to the old one. The history records of key material (lineage) outlive their key, and so prove
+ * that its id was used. The database table `key-id` covers destroyed keys that never had material.
  *
  * The same table records the "exposure" of each migrated key: its source and the time of migration. The
  * custody report needs this, because the source has seen the data keys from before that time.
@@ -29,7 +29,7 @@ interface KeyIdRow {
    * migration.
    */
   readonly exposure?: Exposure;
-  /** The exposures of the keys from which ReEncrypt has moved a plaintext to this one. */
+  /** The exposures of the keys from which ReEncrypt has moved a plaintext to this key. */
   readonly inherited?: readonly Exposure[];
 }
 
@@ -59,9 +59,10 @@ export const readKeyExposures = async (rows: Rows, key: KeyName): Promise<KeyIdR
   (await rows.get(keyIdTable, rowIdOf(key)))?.value ?? {};
 
 /**
- * Returns the change that gives the destination of a ReEncrypt the exposures of its source, or undefined if
- * it has them already. The plaintext may be a data key that the source of a migration has seen, even if its
- * ciphertext was made here, because ReEncrypt can stay under one key first.
+ * Returns the change that gives the destination key of a ReEncrypt the exposures of the source key, or
+ * undefined if it has them already. The plaintext may be a data key that the migration's source has seen.
+ * That is so even if this server made the ciphertext, because an earlier ReEncrypt under the same key may
+ * have produced it.
  */
 export async function inheritExposures(
   rows: Rows,
@@ -128,7 +129,7 @@ export async function claimKeyId(
   time: number,
 ): Promise<RowsChange> {
   const rowId = rowIdOf({ account, id });
-  // A key that is destroyed meanwhile is found by one of the later reads.
+  // The order of the reads matters: a key that is destroyed meanwhile is found by the second or third.
   const isUsed =
     (await hasRowsInAnyRegion(rows, keyTable, account, id)) ||
     (await hasRowsInAnyRegion(rows, lineageIds, account, `${id}/`)) ||

@@ -17,6 +17,7 @@ export const cancelKeyDeletion = onKey('CancelKeyDeletion', {
   readOnly: false,
   audit: ['KeyId'],
   async run(_input, call, key, { rows, timers }) {
+    // The deletion is final once HSMs may have erased the material.
     if (key.value.isDeletionFinal) throw invalidState(`${arnOf(key.value)} is being deleted.`);
     const timer = await timers.cancelDestruction(rows, key.value, call.time);
     await call.commit(joinChanges(replaceKey(key, withState(withoutDeletion(key.value), 'Disabled')), timer));

@@ -21,6 +21,7 @@ export const connectCustomKeyStore = onStore('ConnectCustomKeyStore', {
     await call.commit(
       joinChanges(replaceKeyStore(stored, connecting), kms.timers.connectAt(connecting, call.time)),
     );
+    // Run the job that connects the store now.
     kms.wake();
     return {};
   },

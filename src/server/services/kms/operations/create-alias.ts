@@ -26,6 +26,7 @@ export const createAlias = onKey('CreateAlias', {
     await requireAliasQuota(key.value, kms);
     const { time } = call;
     const alias = { name, target: key.value.id, created: time, updated: time };
+    // Also write the key's row, so that concurrent calls conflict and cannot exceed the alias limit.
     await call.commit(joinChanges(putNewAlias(call, alias), bumpKeyVersion(key)));
   },
 });

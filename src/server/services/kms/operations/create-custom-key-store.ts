@@ -46,6 +46,7 @@ export const createCustomKeyStore = onAccount('CreateCustomKeyStore', {
       trustAnchor: requireMember(input.TrustAnchorCertificate, 'TrustAnchorCertificate'),
       password: requirePassword(requireMember(input.KeyStorePassword, 'KeyStorePassword')),
     };
+    // `change` makes the commit conflict if another call changes the list of stores meanwhile.
     const { stores, ofBothTypes, change } = await kms.keyStores.listWithGuard(call);
     const present = stores.map(({ value }) => value);
     const same = await sameStore(asked, present, kms);

@@ -12,8 +12,8 @@ import {
 import { throwDryRunSucceeded } from '../rules/key-use.ts';
 
 /**
- * Creates a grant on a key. Repeating a named grant creates nothing, but returns a new token. Source: KMS API
- * reference, "CreateGrant".
+ * Creates a grant on a key. Repeating a named grant creates nothing, but returns a new grant token. Source:
+ * KMS API reference, "CreateGrant".
  */
 export const createGrant = onKey('CreateGrant', {
   key: 'KeyId',

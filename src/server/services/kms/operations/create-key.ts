@@ -58,6 +58,7 @@ export const createKey = onAccount('CreateKey', {
   newKey: requestedKey,
   modelled: withoutChosenMaterial,
   alsoNeeds(input, call) {
+    // A migration can keep a key's id from another KMS, which needs a permission of its own.
     const chosen = requestedMigration(input)?.id;
     const tagging = newKeyTagTarget(
       withoutMigrationTags(input.Tags),
@@ -78,7 +79,8 @@ export const createKey = onAccount('CreateKey', {
     const kind = requireSupportedKind(input);
     const migrated = requestedMigration(input);
     if (migrated) requireMigratable(kind.keySpec, input.Origin);
-    // If the key has no id yet, check against a random ARN, which only a wildcard can match.
+    // If the key has no id yet, run the policy's lockout check against a random ARN, which only a wildcard
+    // can match.
     const arn = keyArn(call, migrated?.id ?? newKeyId(input.MultiRegion));
     const policy = await newKeyPolicy(input, { arn, newKey: requestedKey(input, call) }, call, kms);
     const tags = withoutMigrationTags(withoutChosenMaterial(input, kms).Tags);

@@ -2,8 +2,8 @@ import { onKey } from '../handler.ts';
 import { hideDecryptionCause, throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 
 /**
- * Recovers a shared secret from its ML-KEM ciphertext. A ciphertext for another key yields a pseudorandom
- * secret. Source: KMS API reference, "Decapsulate".
+ * Recovers a shared secret from its ML-KEM ciphertext. As ML-KEM specifies, a ciphertext for another key
+ * causes no error, but yields a pseudorandom secret. Source: KMS API reference, "Decapsulate".
  */
 export const decapsulate = onKey('Decapsulate', {
   key: 'KeyId',

@@ -25,6 +25,7 @@ export const decrypt = custom('Decrypt', {
   targets: (source) => [sourceTarget(source, 'kms:Decrypt')],
   async run(input, call, source, kms) {
     const key = requireUsableKey(source, 'Decrypt', call);
+    // The ciphertext is absent only in a dry run with IGNORE_CIPHERTEXT.
     if (source.ciphertext === undefined) return throwDryRunSucceeded();
     const material = await requireMaterial(source, key, kms);
     const { EncryptionAlgorithm: algorithm = 'SYMMETRIC_DEFAULT', EncryptionContext: context } = input;

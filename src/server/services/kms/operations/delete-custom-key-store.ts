@@ -18,6 +18,7 @@ export const deleteCustomKeyStore = onStore('DeleteCustomKeyStore', {
     requireConnection(store, call.operation, ['DISCONNECTED']);
     if (await kms.keyStores.hasKeys(store))
       throw storeHasKeys(`Custom key store ${store.id} has KMS keys, or keys whose deletion is pending.`);
+    // `change` makes concurrent changes to the account's list of stores conflict.
     const { change } = await kms.keyStores.listWithGuard(call);
     await call.commit(
       joinChanges(

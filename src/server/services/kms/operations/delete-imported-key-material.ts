@@ -9,7 +9,10 @@ import type { StoredKey } from '../keys.ts';
 import type { Kms } from '../kms.ts';
 import { removeMaterial } from '../remove-material.ts';
 
-/** The delay of the timer that erases the material if the process dies right after deleting it. */
+/**
+ * The call erases the deleted material from the database's files at once. In case the process dies first, a
+ * timer repeats the erasure after this delay.
+ */
 const ERASE_LATER_MS = 30_000;
 
 /**
@@ -37,7 +40,8 @@ export const deleteImportedKeyMaterial = onKey('DeleteImportedKeyMaterial', {
     await call.commit(joinChanges(change, later));
     const warn = (event: string) => (error: unknown) =>
       kms.warn(event, { key: KeyId, ...errorOrigin(error) });
-    // Evict the token again: a concurrent use may have put it back into the engine's cache.
+    // Evict the material from the engine's cache a second time. `removeMaterial` has done so, but a
+    // concurrent use may have put it back before the commit.
     if (handle !== undefined) await kms.backend.destroy(handle).catch(warn('key-material-not-evicted'));
     await eraseNow(kms, later).catch(warn('key-material-erasure-postponed'));
     return response;

@@ -36,8 +36,9 @@ export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
 });
 
 /**
- * Updates a store's record from its cluster's certificates: it shows the current CA, and the state FAILED if
- * a certificate has expired. That state is not stored, because a renewal ends it without a reconnect.
+ * Returns a store's record as it is shown, according to its cluster's certificates: with the current CA, and
+ * the state FAILED if a certificate has expired. That state is not stored, because renewing the certificate
+ * ends it without a reconnect.
  */
 async function withCertificates(store: AnyKeyStore, clusters: HsmClusters): Promise<AnyKeyStore> {
   if (store.type !== 'AWS_CLOUDHSM') return store;

@@ -19,6 +19,7 @@ export const disconnectCustomKeyStore = onStore('DisconnectCustomKeyStore', {
     await call.commit(
       joinChanges(replaceKeyStore(stored, disconnecting), kms.timers.disconnectAt(disconnecting, call.time)),
     );
+    // Run the job that disconnects the store now.
     kms.wake();
     return {};
   },

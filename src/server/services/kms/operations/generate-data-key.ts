@@ -29,7 +29,8 @@ export const generateDataKey = onKey('GenerateDataKey', {
       KeyId: use.keyArn,
       ...materialIdMember(key, use.materialId, 'KeyMaterialId'),
       KeyOrigin: key.origin,
-      // `DataKeys.currentMaterial` reads this member. Clients never see it, because it is not in AWS's model.
+      // `isSuperseded` tells other services that the key's newest material was not used, because it is not
+      // backed up yet. Clients never see this member, because it is not in AWS's model.
       ...(use.materialId !== currentMaterial(key).id && { isSuperseded: true }),
     };
   },

@@ -18,7 +18,8 @@ export const getKeyLastUsage = onKey('GetKeyLastUsage', {
       KeyCreationDate: key.created,
       TrackingStartDate: trackingStart,
       KeyLastUsage:
-        // Ignore uses of an earlier replica in this Region, which had the same ARN.
+        // Ignore uses from before the key was created. They belong to an earlier replica in this Region,
+        // which had the same ARN.
         last === undefined || last.time < key.created
           ? {}
           : {

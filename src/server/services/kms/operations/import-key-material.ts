@@ -18,8 +18,9 @@ import { expectedMaterial, importMaterial, requireValidTo } from '../rules/impor
 import { isPermanent, withMaterial } from '../rules/imported-material.ts';
 
 /**
- * Imports wrapped key material (BYOK). The wrapped bytes are never stored. A successful import consumes the
- * import key; a failed one changes nothing. Source: KMS API reference, "ImportKeyMaterial".
+ * Imports wrapped key material (BYOK). The wrapped bytes are never stored. A successful import uses up the
+ * wrapping key pair from GetParametersForImport (the import key). A failed import changes nothing. Source:
+ * KMS API reference, "ImportKeyMaterial".
  */
 export const importKeyMaterial = onKey('ImportKeyMaterial', {
   key: 'KeyId',
@@ -98,6 +99,10 @@ function importedFacts(
   };
 }
 
+/**
+ * Describes where the material came from, for its history. If an HSM of this server exported the same wrapped
+ * bytes, the result has its signed receipt and the places that hold the key.
+ */
 async function arrivalOf(wrapped: Uint8Array, importKey: ImportKey, key: KeyRecord, kms: Kms) {
   const wrappedHash = createHash('sha256').update(wrapped).digest('hex');
   const { publicKeyHash, algorithm } = importKey;
@@ -112,7 +117,10 @@ async function arrivalOf(wrapped: Uint8Array, importKey: ImportKey, key: KeyReco
   return { record, holders: receipt?.holders };
 }
 
-/** Returns the change that stores the token, replacing any left by an earlier import. */
+/**
+ * Returns the change that stores the encrypted material, replacing any copy that is left from an earlier
+ * import.
+ */
 async function putImported(key: KeyRecord, made: NewMaterial, kms: Kms): Promise<RowsChange> {
   const id = materialRowId(key, made.materialId);
   return materialTable.upsert(id, await kms.rows.get(materialTable, id), storedMaterial(made));

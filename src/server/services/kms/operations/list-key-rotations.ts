@@ -52,7 +52,7 @@ const entry = (key: KeyRecord, material: Material, time: number): RotationsListE
 
 /**
  * Returns the state to show for a material. A multi-Region key can rotate to an imported material only when
- * all related keys have it.
+ * the primary key and all replicas have that material.
  */
 function stateOf(material: Material, related: readonly StoredKey[], time: number): KeyMaterialState {
   const isAwaited = material.state === 'PENDING_ROTATION' && related.length > 0;

@@ -26,8 +26,8 @@ export const putKeyPolicy = onKey('PutKeyPolicy', {
         throw new ServiceError('ConflictException', 'The key policy has changed since it was read.');
     }
     const policy = await newKeyPolicy(input, { arn: arnOf(key.value), key: key.value }, call, kms);
-    // Log the policy with its unique ids. A restore needs them, because in the backup a name may belong to
-    // another user or role.
+    // Also log the stored policy, in which unique ids replace the ARNs of users and roles. A restore needs
+    // those ids, because in the backup a name may belong to another user or role.
     if (policy !== input.Policy) call.record.additionalEventData = { storedPolicy: policy };
     await call.commit(putKey(key, { policy }));
   },

@@ -24,8 +24,8 @@ interface ReEncryptKeys {
 
 /**
  * Decrypts a ciphertext and encrypts it under another key. Both keys are authorised separately. The plaintext
- * passes through the API process only if the keys are in different backends, in different CloudHSM key
- * stores, or in external key stores. Source: KMS API reference, "ReEncrypt".
+ * passes through the API process only if the keys are in different backends (the engine and an HSM), in
+ * different CloudHSM key stores, or in external key stores. Source: KMS API reference, "ReEncrypt".
  */
 export const reEncrypt = custom<'ReEncrypt', ReEncryptKeys>('ReEncrypt', {
   action: 'kms:ReEncryptFrom',
@@ -77,6 +77,7 @@ export const reEncrypt = custom<'ReEncrypt', ReEncryptKeys>('ReEncrypt', {
     requireKey(stored, destinationRule, algorithm, call);
     const target = stored.value;
     const how = encryptionRequest({ algorithm, context: input.DestinationEncryptionContext });
+    // The ciphertext is absent only in a dry run with IGNORE_CIPHERTEXT.
     if (source.ciphertext === undefined) return throwDryRunSucceeded();
     const from = await requireMaterial(source, sourceKey, kms);
     const wanted = { algorithm: sourceAlgorithm, context: input.SourceEncryptionContext };
@@ -94,6 +95,8 @@ export const reEncrypt = custom<'ReEncrypt', ReEncryptKeys>('ReEncrypt', {
       wanted.context,
     );
     call.record.uses.push(...uses);
+    // If the source key was migrated, its former provider may know this plaintext. Record that on the
+    // destination key, for the custody report.
     const inheritance = await inheritExposures(kms.rows, sourceKey, target);
     if (inheritance !== undefined) await call.commit(inheritance);
     return {

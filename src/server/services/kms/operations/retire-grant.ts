@@ -54,6 +54,10 @@ export const retireGrant = custom('RetireGrant', {
   },
 });
 
+/**
+ * Returns how the caller qualifies: as itself, through the role or user behind its session (`source`), or
+ * through its account. Returns undefined if it does not qualify.
+ */
 function canRetire(
   { principalId, session, account }: KmsCall['caller'],
   { grantee, retirer, operations, issuer }: GrantRecord,

@@ -31,6 +31,7 @@ export const updateAlias = onKey('UpdateAlias', {
     const moved = moveAlias(call, alias, key.value.id, call.time);
     if (alias.value.target === key.value.id) return call.commit(moved);
     await requireAliasQuota(key.value, kms);
+    // Also write the key's row, so that concurrent calls conflict and cannot exceed the alias limit.
     return call.commit(joinChanges(moved, bumpKeyVersion(key)));
   },
 });

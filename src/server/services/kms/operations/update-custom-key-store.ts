@@ -49,6 +49,10 @@ export const updateCustomKeyStore = onStore('UpdateCustomKeyStore', {
   },
 });
 
+/**
+ * Checks that no other store has the name. The returned change makes a concurrent rename or creation
+ * conflict.
+ */
 async function freeName(store: KeyStoreRecord, name: string, call: KmsCall, kms: Kms): Promise<RowsChange> {
   const { ofBothTypes, change } = await kms.keyStores.listWithGuard(call);
   requireFreeName({ id: store.id, name }, ofBothTypes);

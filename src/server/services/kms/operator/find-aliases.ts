@@ -8,8 +8,8 @@ import type { Kms } from '../kms.ts';
 const output = structure({ Aliases: listOf(structure({ Arn: text, KeyArn: text })) });
 
 /**
- * Lists the aliases of all accounts and Regions. The audit commands need them, because events name keys by
- * ARN.
+ * Lists the aliases of all accounts and Regions. The audit commands need them, to resolve an alias that the
+ * user gives, because audit events name keys only by ARN.
  */
 export const findAliases = ({ rows }: Pick<Kms, 'rows'>) =>
   operatorOperation({

@@ -13,7 +13,9 @@ import type { Kms } from '../kms.ts';
  * none. Rejects with NotFoundException, or with ValidationException if the name is ambiguous.
  */
 export async function findNamedKey(name: string, { rows }: Pick<Kms, 'rows'>): Promise<StoredKey> {
+  // The database row ids of the keys that matching aliases point to.
   const targets = new Set<string>();
+  // The scans fail on a damaged row only if its id could belong to this name.
   const mayBeNamed = (row: string) => targets.has(row) || row.endsWith(name.slice(name.lastIndexOf('/') + 1));
   if (name.includes('alias/'))
     for await (const { id, value } of scanConcerning(rows, aliasTable, '', mayBeNamed)) {

@@ -27,6 +27,7 @@ export const resetKeyPolicy = (kms: Kms) =>
           `Replace the policy of ${arnOf(key)} with the default one.`,
           `The root of account ${key.account}, and everyone whom its IAM policies allow, can then use and delete the key.`,
         ];
+        // `boundTo` ties the custodians' approval to this version of the key's database row.
         return { effects, account: key.account, accounts: [key.account], boundTo: [version] };
       },
     },

@@ -3,6 +3,7 @@ import { keyArn } from '../../../../base/ids.ts';
 import type { GrantRecord } from '../grants.ts';
 import type { Kms } from '../kms.ts';
 
+/** Whether a stored principal is a service name, such as `ec2.amazonaws.com`. */
 const isService = (principal: string): boolean => principal.includes('.') && !principal.includes(':');
 
 /** Formats a grant for a listing, with the unique ids of principals converted to ARNs. */

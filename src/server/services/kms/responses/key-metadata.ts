@@ -74,7 +74,10 @@ function multiRegionConfiguration(key: KeyRecord): MultiRegionConfiguration {
   };
 }
 
-/** Returns the expiry members of KeyMetadata, from the earliest expiry of the usable, permanent materials. */
+/**
+ * Returns the expiry members of KeyMetadata, from the earliest expiry of the usable materials that are not
+ * pending rotation.
+ */
 function expiration(key: KeyRecord, time: number): Pick<KeyMetadata, 'ExpirationModel' | 'ValidTo'> {
   if (key.origin !== 'EXTERNAL') return {};
   const usable = key.materials.filter((each) => isPermanent(each) && isUsableMaterial(each, time));

@@ -1,9 +1,9 @@
 /**
  * Decides whether a KMS response includes the key material id.
  *
- * It does so only if the key can rotate and KMS holds its material. AWS returns no id for keys in custom key
- * stores (KMS API reference, "KeyMetadata", CurrentKeyMaterialId), so their ids appear only in the audit log
- * and in ciphertexts.
+ * The id is included only if the key can rotate and is not in a custom key store. AWS returns no id for keys
+ * in custom key stores (KMS API reference, "KeyMetadata", CurrentKeyMaterialId), so the material ids of those
+ * keys appear only in the audit log and in ciphertexts.
  */
 import { keySpecs } from '../../../../base/aws/key-specs.ts';
 import type { KeyRecord } from '../key.ts';

@@ -1,6 +1,6 @@
 /**
  * Paginates KMS listings with Limit, Marker, Truncated and NextMarker. A marker names its listing and the
- * last item returned, and holds no secret. A malformed marker, or one from another listing, causes
+ * last item returned, and holds no secret. A malformed marker, or a marker from another listing, causes
  * InvalidMarkerException.
  */
 

@@ -11,8 +11,8 @@ import type { KeyTarget } from './condition-values.ts';
 
 const MAX_ALIASES_PER_KEY = 50;
 /**
- * Stores, for each call, the alias whose key was authorised. A second read could find the alias on a key that
- * the caller has no permission for.
+ * Stores, for each call, the alias whose key was authorised. The operation must use that copy, because on a
+ * second read the alias could point to a key that the caller has no permission for.
  */
 const authorisedAliases = new WeakMap<KmsCall, StoredAlias | undefined>();
 
@@ -43,8 +43,8 @@ export function requireCustomerAlias(text: string, call: KmsCall): StoredAlias {
 }
 
 /**
- * Returns the target for the alias itself, which is authorised in addition to its key (KMS developer guide,
- * "Controlling access to aliases"). An alias has no policy of its own.
+ * Returns the permission check (target) for the alias itself, which is authorised in addition to its key (KMS
+ * developer guide, "Controlling access to aliases"). An alias has no policy of its own.
  */
 export const aliasTarget = (action: string, name: string, { account, region }: KmsCall): KeyTarget => ({
   action,

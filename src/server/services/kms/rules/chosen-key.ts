@@ -36,13 +36,16 @@ export async function chosenKeyId(
   return id;
 }
 
-/** The request is not validated yet, so a tag may be null or lack its value. */
+/**
+ * Whether a tag carries key material. The request is not validated yet, so a tag may be null or lack its
+ * value.
+ */
 const isMaterial = (tag: Partial<Tag> | null): boolean =>
   tag?.TagKey === MATERIAL_TAG && tag.TagValue !== undefined;
 
 /**
  * Removes the tag that carries key material. The material must not be stored as a tag or written to the audit
- * log, and a private key is longer than the model allows for a tag.
+ * log, and a private key is longer than AWS's API model allows for a tag.
  */
 export function withoutChosenMaterial(input: CreateKeyRequest, { takesChosenIds }: Kms): CreateKeyRequest {
   if (!takesChosenIds || !input.Tags?.some(isMaterial)) return input;

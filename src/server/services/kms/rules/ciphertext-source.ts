@@ -23,7 +23,9 @@ import type { KeyTarget } from './condition-values.ts';
 import { keyNotFound } from './find-key.ts';
 import { requireKey } from './key-rule.ts';
 
-/** Decrypt's own members; ReEncrypt has the same with `Source` before some names. */
+/**
+ * The members of a Decrypt request. ReEncrypt has the same members, some with `Source` before their names.
+ */
 export type SourceRequest = Pick<
   DecryptRequest,
   | 'CiphertextBlob'
@@ -52,8 +54,9 @@ export interface CiphertextSource {
 
 /**
  * Finds the key for a ciphertext, before authorisation. The header of a symmetric ciphertext selects it;
- * otherwise KeyId is required. A ciphertext that was adopted in a migration is exchanged for its replacement
- * (migration/adopted.ts). Rejects with InvalidCiphertextException if the header is malformed.
+ * otherwise KeyId is required. If a migration has registered ("adopted") the ciphertext of another KMS, it is
+ * exchanged for its local replacement (migration/adopted.ts). Rejects with InvalidCiphertextException if the
+ * header is malformed.
  */
 export async function findCiphertextSource(
   request: SourceRequest,
@@ -76,8 +79,8 @@ export async function findCiphertextSource(
   const named = request.KeyId === undefined ? undefined : await findCompared(request.KeyId, call, kms);
   const own = await readHeader(ciphertext, call, kms);
   if (own?.key !== undefined && hasMaterialOf(own.key.value, own.header)) return { request, named, ...own };
-  // Look for an adopted ciphertext even if the header is valid: one from another Lockholm server has a valid
-  // header, which even names the migrated key.
+  // Look for an adopted ciphertext even if the header is valid: a ciphertext from another Lockholm server has
+  // a valid header, which even names the migrated key.
   const adopted = await findAdopted(kms.rows, named?.account ?? call.account, hashCiphertext(ciphertext));
   const found = adopted ? await readHeader(Buffer.from(adopted.ciphertext, 'base64'), call, kms) : own;
   if (found === undefined) throw invalidCiphertext();
@@ -139,11 +142,12 @@ function ciphertextToUse(request: SourceRequest): Uint8Array | undefined {
   return request.CiphertextBlob;
 }
 
-/** The phrase that replaces the ARN of a ciphertext's key in a refusal. */
+/** The phrase that replaces the ARN of a ciphertext's key in an AccessDenied message. */
 const UNNAMED_SOURCE = 'the resource associated with this ciphertext';
 
 /**
- * Returns the target for the ciphertext's key. A refusal does not reveal the key's ARN or whether it exists.
+ * Returns the permission check (target) for the ciphertext's key. A denial does not reveal the key's ARN or
+ * whether it exists.
  */
 export const sourceTarget = ({ arn, account, key, named }: CiphertextSource, action: string): KeyTarget => ({
   action,

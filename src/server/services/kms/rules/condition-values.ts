@@ -20,8 +20,8 @@ import { DEFAULT_ROTATION_DAYS } from './rotation.ts';
 type Input = Readonly<Record<string, Json>>;
 
 /**
- * The condition keys whose values come from the request (KMS developer guide, "Condition keys"). Those that
- * describe the KMS key apply to all operations.
+ * The condition keys whose values come from the request (KMS developer guide, "Condition keys"). The
+ * condition keys that describe the KMS key are not listed, because they apply to all operations.
  */
 type ConditionKey = `kms:${
   | 'BypassPolicyLockoutSafetyCheck'
@@ -55,7 +55,7 @@ export type ConditionMembers<Member extends string = string> = Readonly<
 /** A target of authorisation, with the sources of its condition key values. */
 export interface KeyTarget extends Target {
   readonly subject?: ConditionSource;
-  /** Overrides the row's `conditions` for this target. */
+  /** Overrides the declaration's `conditions` for this target. */
   readonly members?: ConditionMembers;
 }
 
@@ -63,8 +63,10 @@ const CONTEXT = 'kms:encryptioncontext:';
 const MAKES_DATA_KEY = /^GenerateDataKey/;
 const DISABLES_KEY = /^(?:DisableKey|ScheduleKeyDeletion)$/;
 
+/** Converts an input value, or a list of them, to condition values. */
 const one = (value: Json | undefined): ConditionValues =>
   value === undefined || value === null ? undefined : [value].flat().map(String);
+/** A default value for which the `Null` operator still reports that the condition key is absent. */
 const omitted = (value: string): ConditionValues => Object.assign([value], { isOmitted: true } as const);
 
 type KeyTraits = Pick<KeyFacts, 'multiRegion' | 'region' | 'regions'> & {
@@ -124,8 +126,8 @@ export interface ConditionSource {
 }
 
 /**
- * Returns the look-up function for lower-case condition keys. The subject is empty for operations without a
- * key.
+ * Returns the look-up function for lower-case condition keys. The `ConditionSource` is empty for operations
+ * without a KMS key.
  */
 export function conditionValues(
   conditions: ConditionMembers = {},
@@ -134,7 +136,7 @@ export function conditionValues(
   call: Pick<Call, 'account' | 'operation' | 'time'>,
   kms: Kms,
 ): NonNullable<Target['conditions']> {
-  // A policy can test thousands of keys, so these are computed once.
+  // A policy can test thousands of condition keys, so these are computed once.
   let members: ReadonlyMap<string, string> | undefined;
   let context: EncryptionContext | undefined;
   return (asked) => {
@@ -202,8 +204,8 @@ function constraintTypes(constraints: GrantConstraints): ConditionValues {
 }
 
 /**
- * Returns the full days since the last use, the creation or the start of tracking, whichever is latest. A use
- * from before tracking began may not be the last one.
+ * Returns the full days since the last use, the creation or the start of tracking, whichever is latest. The
+ * start of tracking counts, because the key may have been used unrecorded until then.
  */
 async function idleDays(key: KeyRecord, now: number, { lastUsage }: Kms): Promise<ConditionValues> {
   const { last, trackingStart } = await lastUsage(arnOf(key));

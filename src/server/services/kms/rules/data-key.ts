@@ -11,7 +11,10 @@ import { arnOf, type KeyRecord } from '../key.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 import { encodeNewContext, throwDryRunSucceeded, useCurrentMaterial } from './key-use.ts';
 
-/** Whether the plaintext is returned, and whether it is encrypted to a recipient. */
+/**
+ * Whether the plaintext is returned, and whether it is encrypted to the public key of a `Recipient`, such as
+ * a Nitro enclave.
+ */
 interface DataKeyDelivery {
   readonly withPlaintext: boolean;
   readonly recipient?: Uint8Array;

@@ -27,7 +27,8 @@ export function withoutDeletion({ deletionDate: _, deletionWindow: __, ...kept }
 }
 
 /**
- * Returns the change that schedules the key's destruction, or an empty one if it has no deletion date yet.
+ * Returns the change that schedules the key's destruction, or an empty change if the key has no deletion date
+ * yet.
  */
 export const deletionTimer = (key: KeyRecord, timers: Timers): RowsChange =>
   key.deletionDate === undefined ? {} : timers.destroyAt(key, key.deletionDate);

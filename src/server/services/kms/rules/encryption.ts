@@ -1,7 +1,7 @@
 /**
- * Builds the backend requests for encryption and decryption, and checks the limits of each algorithm.
- * SYMMETRIC_DEFAULT binds an encryption context. RSAES-OAEP has no context, and accepts only short plaintexts
- * (KMS API reference, "Encrypt").
+ * Builds the requests for encryption and decryption that go to the engine or a key store (the backend), and
+ * checks the limits of each algorithm. SYMMETRIC_DEFAULT binds an encryption context. RSAES-OAEP has no
+ * context, and accepts only short plaintexts (KMS API reference, "Encrypt").
  */
 import { canonicalContext, type EncryptionContext } from '../../../../base/aws/encryption-context.ts';
 import { keySpecs } from '../../../../base/aws/key-specs.ts';
@@ -67,8 +67,8 @@ export function requirePlaintextSize(
 }
 
 /**
- * Converts the engine's refusal of a ReEncrypt into the size error. Only the engine can check the plaintext's
- * size.
+ * Awaits a ReEncrypt, and converts the engine's refusal into the error for a plaintext that is too long for
+ * RSA. The size cannot be checked beforehand, because only the engine sees the plaintext.
  */
 export async function explainSizeLimit<T>(
   work: Promise<T>,

@@ -1,6 +1,6 @@
 /**
- * Resolves the KeyId of a request to a key, and builds the target for its authorisation. Errors never reveal
- * whether another account's key exists.
+ * Resolves the KeyId of a request to a key, and builds the permission check (target) for it. Errors never
+ * reveal whether another account's key exists.
  */
 
 import type { ServiceError } from '../../../../base/errors.ts';
@@ -16,13 +16,13 @@ import { managedServiceOf } from './managed-services.ts';
 
 export interface FoundKey {
   readonly name: KeyName;
-  /** Undefined only for a key of another account, which the authoriser refuses. */
+  /** Undefined only for a key of another account, for which authorisation then fails. */
   readonly key: StoredKey | undefined;
 }
 
 /**
  * Operations that AWS allows on another account's key (KMS developer guide, "Allowing users in other accounts
- * to use a KMS key"). For all others a foreign key is not even looked up.
+ * to use a KMS key"). For all other operations, another account's key is not even looked up.
  */
 const acrossAccounts: ReadonlySet<string> = new Set([
   'Encrypt',

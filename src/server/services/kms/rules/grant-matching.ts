@@ -27,8 +27,9 @@ interface Use {
 }
 
 /**
- * Returns a target's `matchGrant`, or nothing if the key has no grants. `conditions` comes from the
- * operation's row, and locates the encryption context in the input.
+ * Returns `matchGrant`, the function with which the authoriser checks the key's grants, or an empty object if
+ * the key has no grants. `conditions` comes from the operation's declaration, and locates the encryption
+ * context in the input.
  */
 export function grantCheckFor(
   action: string,
@@ -109,8 +110,8 @@ function meetsConstraints(
 }
 
 /**
- * Returns whether the child's constraints allow nothing beyond the parent's, so that delegation cannot
- * escalate.
+ * Returns whether the constraints of a new grant (`child`) allow nothing beyond those of the grant that
+ * permits its creation (`parent`), so that delegation cannot escalate.
  */
 function isAsStrict(child: GrantConstraints = {}, parent: GrantConstraints): boolean {
   if (parent.SourceArn !== undefined && child.SourceArn !== parent.SourceArn) return false;

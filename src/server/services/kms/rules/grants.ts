@@ -114,8 +114,8 @@ export async function requirePrincipal(arn: string, { principals }: Kms): Promis
 
 /**
  * Derives a grant's id. A named grant's id depends only on its content, so it stays the same after a
- * revocation. An unnamed grant's id also depends on the call's event id. If that repeats after a VM snapshot
- * is reverted, different grants still get different ids.
+ * revocation. An unnamed grant's id also depends on the call's event id. The content is hashed too, so that
+ * different grants get different ids even if an event id repeats after a VM snapshot is reverted.
  */
 export function grantId(key: KeyRecord, grant: Omit<GrantRecord, 'id' | 'created'>, eventId: string): string {
   const content = { arn: arnOf(key), ...grant, ...(grant.name === '' && { eventId }) };

@@ -55,7 +55,7 @@ export function requireValidTo(
       'A validTo date must not be set if the ExpirationModel is KEY_MATERIAL_DOES_NOT_EXPIRE',
     );
   }
-  // As recorded from AWS.
+  // The message is as recorded from AWS.
   if (validTo === undefined)
     throw validationError('A validTo date must be set if the ExpirationModel is KEY_MATERIAL_EXPIRES');
   if (validTo <= time) throw validationError('ValidTo must be in the future');
@@ -63,7 +63,10 @@ export function requireValidTo(
   return validTo;
 }
 
-/** The imported material's id must be in `known` if `existing` is set, and must not be otherwise. */
+/**
+ * Which material an import may supply. For a reimport (`existing`), the material's id must be in `known`. For
+ * new material, it must not be in `known`.
+ */
 export interface Expected {
   readonly known: readonly string[];
   readonly existing: boolean;
@@ -106,7 +109,8 @@ export async function importMaterial(
     if (error.code === 'invalid-ciphertext') throw invalidCiphertext();
     if (error.code !== 'incorrect-material') throw error;
     if (expected.existing) throw notExpected(expected.known);
-    // A refusal has no material id. Retry as existing material to find out whether the key already has it.
+    // The engine's refusal does not include the material's id. Retry as existing material to find out whether
+    // the key already has it.
     const known = await imports
       .importMaterial(key, importKey, wrapped, { ...expected, existing: true })
       .catch(() => undefined);

@@ -2,8 +2,8 @@
  * Computes the state of keys with imported material (KMS developer guide, "Importing key material"). Such a
  * key can be used as long as all material that is permanently associated with it is present.
  *
- * Material is unusable from the moment it expires, even if it is not erased yet. Timers may be suspended
- * while the clock is untrusted, and that must not extend the material's life.
+ * Material is unusable from the moment it expires, even if it is not erased yet. The job that erases it is
+ * held back while the system clock may be wrong, and that delay must not extend the material's life.
  */
 import type { MaterialId } from '../../../../base/ids.ts';
 import {
@@ -15,14 +15,14 @@ import {
 } from '../key.ts';
 import { isReplica } from '../related-keys.ts';
 
-/** Returns whether the material is permanently associated with its key: it is or was the current one. */
+/** Returns whether the material is permanently associated with its key: it is or was the current material. */
 export const isPermanent = ({ state }: Material): boolean => state !== 'PENDING_ROTATION';
 
 /** Returns false for imported material that is absent or has expired by `time`. */
 export const isUsableMaterial = ({ imported }: Material, time: number): boolean =>
   imported === undefined || (imported.present && (imported.validTo ?? Number.POSITIVE_INFINITY) > time);
 
-/** Returns whether a material is usable in the key and in all its related keys. */
+/** Returns whether a material is usable in the key and, for a multi-Region key, in all its other Regions. */
 export const isInAllRegions = (
   material: Material,
   related: readonly { readonly value: KeyRecord }[],
@@ -48,6 +48,7 @@ export function importedState(key: KeyRecord, time: number): StoredKeyState {
 
 /** Returns the key in the given state, or in PendingImport if it lacks material that this state requires. */
 export function withState(key: KeyRecord, state: Exclude<StoredKeyState, 'PendingImport'>): KeyRecord {
+  // The time 0 ignores expiry, so only material that was actually removed counts as missing.
   const missing = key.origin === 'EXTERNAL' && !isToBeDeleted({ state }) && !hasAllMaterial(key, 0);
   return { ...key, state: missing ? 'PendingImport' : state };
 }

@@ -112,8 +112,8 @@ const SINGLE_VALUED = [
 ] as const;
 
 /**
- * Refuses `ForAllValues` with a single-valued condition key, because the operator is true if the key is
- * absent (KMS developer guide, "Using set operators with condition keys").
+ * Refuses `ForAllValues` with a single-valued condition key, because that set operator is true if the
+ * condition key is absent (KMS developer guide, "Using set operators with condition keys").
  */
 function refuseOverlyPermissive({ statements }: PolicyDocument): void {
   for (const { operator, key } of statements.flatMap(({ conditions }) => conditions)) {
@@ -132,7 +132,7 @@ function refuseOverlyPermissive({ statements }: PolicyDocument): void {
  */
 async function refuseLockout(policy: string, subject: PolicySubject, call: KmsCall, kms: Kms): Promise<void> {
   const { region } = subject.key ?? subject.newKey ?? call;
-  // The copy of the record keeps this decision out of the call's event.
+  // Copy the audit record, so that this simulated decision is not logged as part of the real call.
   const next = { ...call, region, operation: 'PutKeyPolicy', record: { ...call.record, allowedBy: [] } };
   const members = { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' };
   const target: Target = {

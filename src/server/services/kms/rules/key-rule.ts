@@ -29,7 +29,7 @@ export interface KeyRule {
 }
 
 /**
- * Throws AWS's error for the first requirement that the key fails. `algorithm` is the requested one, or
+ * Throws AWS's error for the first requirement that the key fails. `algorithm` is the requested algorithm, or
  * undefined if the operation has none.
  */
 export function requireKey(

@@ -21,8 +21,8 @@ export function requireKind(spec: KeySpec, usage: KeyUsageType | undefined): Key
 }
 
 /**
- * Throws UnsupportedOperationException if the spec does not allow this origin, or a requested multi-Region
- * key.
+ * Throws UnsupportedOperationException if the spec does not allow this origin, or if a multi-Region key is
+ * requested and the spec does not allow that.
  */
 export function requireSpecOrigin(spec: KeySpec, origin: OriginType, multiRegion: boolean): void {
   const row: KeySpecRow = keySpecs[spec];

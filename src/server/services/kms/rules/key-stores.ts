@@ -92,7 +92,10 @@ async function findCluster(
 
 const inTwoZones = (hsms: readonly HsmMember[]): boolean => new Set(hsms.map(({ zone }) => zone)).size >= 2;
 
-/** Throws `tooFewHsms` unless HSMs are serving in at least two availability zones. */
+/**
+ * Throws CloudHsmClusterInvalidConfigurationException unless HSMs are serving in at least two availability
+ * zones.
+ */
 export function requireTwoZones({ id, hsms }: HsmCluster): void {
   if (!inTwoZones(hsms.filter(({ serves }) => serves))) throw tooFewHsms(id);
 }
@@ -111,7 +114,7 @@ export const tooFewHsms = (clusterId: string) =>
 
 /**
  * Rejects unless the store's cluster is active or degraded, and has an HSM. HSMs that are not serving, such
- * as locked ones, are detected later by the connection attempt, and reported in the connection state.
+ * as locked HSMs, are detected later by the connection attempt, and reported in the connection state.
  */
 export async function requireConnectable(store: KeyStoreRecord, clusters: HsmClusters): Promise<void> {
   const { id, state, hsms } = await findConnectable(store, clusters);

@@ -12,7 +12,7 @@ import type { KeyWith, UseName, UseReply, UseRequest } from '../backend.ts';
 import { dryRunSucceeded, invalidCiphertext, validationError } from '../errors.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 
-/** Uses the key's current material, and records the use in the call's event. */
+/** Uses the key's current material, and records the use in the call's audit event. */
 export async function useCurrentMaterial<N extends UseName>(
   key: KeyWith<N>,
   request: UseRequest<N>,
@@ -26,9 +26,9 @@ export async function useCurrentMaterial<N extends UseName>(
 }
 
 /**
- * The limit on the total bytes of a context's keys and values. AWS's undocumented limit is close to this. Two
- * such contexts fit within the limit on JSON values in a request, so every new ciphertext can be decrypted
- * and re-encrypted.
+ * The limit on the total bytes of an encryption context's keys and values. AWS's undocumented limit is close
+ * to this. The two contexts of a ReEncrypt fit within the server's limit on JSON values in a request, so
+ * every new ciphertext can be decrypted and re-encrypted.
  */
 const MAX_CONTEXT_BYTES = 8150;
 const INVALID_CONTEXT = 'Invalid EncryptionContext';
@@ -62,6 +62,7 @@ export async function hideDecryptionCause<T>(work: Promise<T>, context?: Encrypt
     return await work;
   } catch (error) {
     if (!(error instanceof EngineError) || error.code !== 'invalid-ciphertext') throw error;
+    // This throws if the context is invalid.
     encodeNewContext(context);
     throw invalidCiphertext();
   }

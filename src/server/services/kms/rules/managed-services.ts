@@ -9,7 +9,7 @@ interface ManagedServiceRow {
   readonly name: string;
   /** The protected data, as worded in the key's description. */
   readonly protects: string;
-  /** Its name in `kms:ViaService`, if that differs. */
+  /** The service's name in `kms:ViaService`, if it differs from the name in the alias. */
   readonly via?: string;
   /** The service creates grants on its callers' behalf. */
   readonly usesGrants?: true;

@@ -2,7 +2,7 @@ import { escapeWideCharacters } from '../../../../policy/normalise.ts';
 
 /**
  * Formats a key policy for GetKeyPolicy, regardless of its original layout: statements as a list, two spaces
- * per level, lists on one line, ` : ` after names. Recorded from AWS.
+ * per level, lists on one line, ` : ` after names. This is the layout that AWS returns.
  */
 export function policyText(policy: string): string {
   const { Statement: statements, ...rest } = JSON.parse(policy);

@@ -1,6 +1,6 @@
 /**
- * Handles the `Recipient` parameter, with which an attested enclave or instance calls KMS. The secret in the
- * response is then encrypted to the recipient, and is never returned in plaintext.
+ * Handles the `Recipient` parameter, with which a Nitro enclave or an EC2 instance proves its identity to
+ * KMS. The secret in the response is then encrypted to the recipient, and is never returned in plaintext.
  */
 import type { RecipientInfo } from '../../../../base/aws/shapes/kms.ts';
 import { recipientInEvent } from '../attestation/recipients.ts';

@@ -37,8 +37,9 @@ export function requireOnDemandRotationLeft(key: KeyRecord): void {
 }
 
 /**
- * Returns the change that makes the pending imported material current. Rejects unless all related keys have
- * it. Older material stays. The message is as recorded from AWS.
+ * Returns the change that makes the pending imported material current. For a multi-Region key, it rejects
+ * unless the primary key and all replicas have that material. Older material is kept. The error message is as
+ * recorded from AWS.
  */
 export async function rotateToPendingMaterial(stored: StoredKey, kms: Kms, when: When) {
   const key = stored.value;
@@ -58,7 +59,7 @@ export async function rotateToPendingMaterial(stored: StoredKey, kms: Kms, when:
 }
 
 /**
- * Generates new current material, and returns the change that stores it for the key and its related keys.
+ * Generates new current material, and returns the change that stores it for the key and its replicas.
  * Older material is kept to decrypt existing ciphertexts.
  */
 export async function rotateMaterial(

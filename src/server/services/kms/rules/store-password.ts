@@ -1,7 +1,10 @@
 import { PASSWORD } from '../../../../keys/hsm/protocol/values.ts';
 import { validationError } from '../errors.ts';
 
-/** Throws ValidationException unless an HSM would accept the password's format. The error never quotes it. */
+/**
+ * Throws ValidationException unless an HSM would accept the password's format. The error never quotes the
+ * password.
+ */
 export function requirePassword(password: string): string {
   if (!PASSWORD.test(password))
     throw validationError('KeyStorePassword must have 7 to 32 printable ASCII characters.');

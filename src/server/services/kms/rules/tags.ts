@@ -13,8 +13,8 @@ const reserved = () => tagError('Tags beginning with aws: are reserved');
 const tooMany = () => tagError('Too many tags');
 
 /**
- * Returns the kms:TagResource target that a new key with tags requires (KMS API reference, "CreateKey"). If
- * the key has no id yet, pass a random one of the same form, which only a wildcard can match.
+ * Returns the check of the permission kms:TagResource that a new key with tags requires (KMS API reference,
+ * "CreateKey"). If the key has no id yet, pass a random id of the same form, which only a wildcard can match.
  */
 export const newKeyTagTarget = (
   tags: readonly Tag[],

@@ -1,8 +1,7 @@
 /**
  * Refuses requests whose host name is ambiguous, because they could reach a different bucket or object than
- * the client intended. platform/api/bucket-host.ts has the details. A virtual-hosted client puts the bucket
- * in the host name. If the server does not recognise that name, it takes the first segment of the object key
- * for the bucket.
+ * the client intended. For example, `PUT /logs/pay.csv` to `payroll.example.com` can mean the object
+ * `logs/pay.csv` in the bucket `payroll`, or `pay.csv` in the bucket `logs` (platform/api/bucket-host.ts).
  */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { HostMeaning, ServerNames } from '../../../platform/api/bucket-host.ts';

@@ -27,8 +27,8 @@ export interface BackendParts {
 /** Creates the backend for keys in CloudHSM key stores. A use fails over to another HSM of the cluster. */
 export function hsmBackend({ connections, credentials, warn }: BackendParts): StoreBackend {
   /**
-   * Runs `work` on an HSM. The pool may retry it on another HSM, which is safe because a use changes only
-   * counters.
+   * Runs `work` on an HSM. The pool may retry it on another HSM, which is safe because using a key changes
+   * nothing but the HSM's count of its uses.
    */
   async function using<T>(material: HsmMaterial, work: (login: Login) => Promise<T>): Promise<T> {
     try {
@@ -43,7 +43,8 @@ export function hsmBackend({ connections, credentials, warn }: BackendParts): St
     use: (material, request) =>
       using(material, (login) => useInHsm(material, login, request as unknown as UseRequest) as never),
     async reEncrypt(source, decryption, destination, encryption, call) {
-      // No HSM has both keys, so the plaintext passes through this process.
+      // If the keys are in different key stores, no HSM has both, so the plaintext passes through this
+      // process.
       if (!sameStore(source, destination))
         return reEncryptAcrossBackends(this, this, source, decryption, destination, encryption, call);
       if (decryption.use !== 'decrypt' || encryption.use !== 'encrypt') throw notInStores(decryption.use);
@@ -119,6 +120,7 @@ async function useInHsm(
 
 const notInStores = (use: string): TypeError => new TypeError(`a key in a custom key store has no ${use}`);
 
+/** Returns the record of a key's use for the audit log. `counter` is the HSM's number for that use. */
 const used = ({ keyArn, materialId }: HsmMaterial, { session }: Login, counter: number): KeyUse => ({
   keyArn,
   materialId,

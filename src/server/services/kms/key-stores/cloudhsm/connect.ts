@@ -1,10 +1,10 @@
 /**
- * Connects a key store: logs in to its cluster as `kmsuser`, and replaces that user's password by one that
- * only Lockholm has.
+ * Connects a CloudHSM key store: logs in to its HSM cluster as `kmsuser`, and replaces that user's password
+ * with a new password that only Lockholm has.
  *
- * The order is: store the new password, set it in the HSMs, then replace the old one in the database. After
- * an interruption at any point one of the two stored passwords is valid, and the next attempt finds out
- * which.
+ * The order is: save the new password in the database as `next`, set it in the HSMs, then let it replace the
+ * `current` password in the database. After an interruption at any point one of the two stored passwords is
+ * valid, and the next attempt finds out which.
  */
 
 import type { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
@@ -39,7 +39,8 @@ export async function connectStore(timer: AttemptTimer, parts: StoreParts): Prom
   if (stored === undefined) return;
   const store = stored.value;
   if (!holdsCredential(store)) return fail(stored, noCredential, parts);
-  // Refuse if another client is logged in as kmsuser: a new password would end its session.
+  // Log in exclusively (`true`), which fails if another client is logged in as kmsuser: a new password would
+  // end its session.
   const found = await findLogin(store, parts, true);
   if ('failure' in found) return fail(stored, found.failure, parts);
   try {
@@ -79,7 +80,7 @@ async function finish(timer: AttemptTimer, hsmId: string, parts: StoreParts): Pr
   const { rows, credentials, connections } = parts;
   const stored = await findConnectingStore(timer, parts);
   const next = stored && (await credentials.find(stored.value, 'next'));
-  // The store was disconnected meanwhile. The disconnect job tries both stored passwords.
+  // Stop if the store was disconnected meanwhile. The disconnect job then tries both stored passwords.
   if (stored === undefined || next === undefined) return;
   const { error: _, ...store } = stored.value;
   const credential = { state: 'own', since: next.created } as const;
@@ -115,6 +116,7 @@ export async function markPasswordRefused(
 
 async function fail(stored: StoredKeyStore, failure: ConnectionFailure, parts: StoreParts): Promise<void> {
   const store = stored.value;
+  // `passing` means that the failure is temporary.
   const again = failure.passing ? parts.timers.connectAt(store, parts.clock.now() + RETRY_MS) : {};
   if (store.state === 'FAILED' && store.error === failure.code) return parts.rows.commit(again);
   const failed = { ...store, state: 'FAILED', error: failure.code } as const;

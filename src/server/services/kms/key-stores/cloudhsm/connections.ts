@@ -25,11 +25,12 @@ const nameOf = (store: StoreName): string => keyStoreRowId(store, store.id);
 
 /** Keeps one pool per connected store, and replaces it when the store is reconnected. */
 export class Connections {
-  /** Called when the HSMs of a connected store refuse its user. MUST NOT reject. */
+  /** Called when the HSMs of a connected store refuse the login of `kmsuser`. MUST NOT reject. */
   refused: (store: KeyStoreRecord, refusal: HsmError) => Promise<void> = async () => undefined;
   readonly #parts: ConnectionParts;
   readonly #pools = new Map<string, StorePool>();
   readonly #opening = new Map<string, Promise<StorePool>>();
+  /** The stores for which `refused` is running. */
   readonly #ending = new Set<KeyStoreRecord>();
   #stopped = false;
 
@@ -103,7 +104,8 @@ export class Connections {
     if (password === undefined || now?.value.attempt !== store.attempt || this.#stopped)
       throw new NotConnected();
     const refused = (refusal: HsmError) => void this.#end(store, refusal);
-    // A job on the leader node may open the pool, but the pool must outlive that node's term as leader.
+    // A job on the leader node may open the pool, but the pool must keep working after that node stops being
+    // the leader. So create it outside the context of the leader's term.
     const pool = outsideTerm(() => new StorePool({ store, clusters, password, warn, refused }));
     this.#pools.set(nameOf(store), pool);
     return pool;

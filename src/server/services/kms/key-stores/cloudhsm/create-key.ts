@@ -1,6 +1,6 @@
 /**
- * Creates the material of a KMS key in the HSMs: an AES-256 key of `kmsuser` that is never extractable. Its
- * label is the id of the KMS key.
+ * Creates the material of a KMS key in the HSMs: an AES-256 key that is never extractable. It is owned by
+ * `kmsuser`, the HSM user that a CloudHSM key store logs in as. Its label is the id of the KMS key.
  */
 import { createHash } from 'node:crypto';
 import type { KeyId } from '../../../../../base/ids.ts';
@@ -36,7 +36,8 @@ export async function createHsmKey(
     const pool = await connections.pool(store);
     let begun = false;
     const key = await pool.run(async (login) => {
-      // A concurrent call may have chosen the same id, and its key has the same label.
+      // On a retry, delete the key that the earlier try may have generated. Skip this if the caller chose the
+      // id, because a concurrent call may have chosen the same id, and its key has the same label.
       if (begun && !isIdChosen) await deleteLeftovers(login.connection, keyId);
       begun = true;
       return generate(login, keyId);
@@ -62,8 +63,8 @@ function requireNeverExtractable({ neverExtractable, owner, origin, usage }: Hsm
 }
 
 /**
- * Derives the material id from key id and lineage. It does not depend on the key bytes, which never leave the
- * HSMs.
+ * Derives the material id from the key id and the lineage, the identifier that all copies of an HSM key
+ * share. It does not depend on the key bytes, which never leave the HSMs.
  */
 export const hsmMaterialId = (keyId: string, lineage: string): string =>
   createHash('sha256').update(`lockholm/hsm-material/1\0${keyId}\0${lineage}`).digest('hex');

@@ -18,8 +18,8 @@ import {
 type StoreName = AccountRegion & { readonly id: string };
 
 /**
- * Encrypts (`seal`), loads and decrypts (`open`) passwords. It writes no rows: callers commit the encrypted
- * values.
+ * Encrypts (`seal`), loads and decrypts (`open`) passwords. It does not write to the database: callers commit
+ * the encrypted values (tokens).
  */
 export class Credentials {
   readonly #rows: Rows;

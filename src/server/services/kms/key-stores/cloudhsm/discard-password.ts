@@ -1,5 +1,6 @@
 /**
- * Makes a cluster's HSMs discard the password of `kmsuser` when a key store is disconnected.
+ * Makes a cluster's HSMs discard the password of `kmsuser`, the user that a CloudHSM key store logs in as,
+ * when the store is disconnected. The HSM that does so signs a receipt.
  *
  * An HSM that was out of contact with the others may still accept the password. Each such HSM is therefore
  * contacted directly, and Lockholm keeps the password until all of them have answered.
@@ -17,8 +18,8 @@ import { readStoreReceipt } from './receipt.ts';
 import type { StoreParts } from './stores.ts';
 
 /**
- * Has the HSM discard the password, and returns the credential with the verified receipt. Closes the
- * connection.
+ * Has the HSM discard the password, and returns the password's new state with the verified receipt. The state
+ * is `unheard` if other HSMs have not confirmed the change yet. Closes the connection.
  */
 export async function discardPasswordAt(login: Login, store: KeyStoreRecord): Promise<DiscardedCredential> {
   const { receipt, time, notReached } = await discard(login);
@@ -26,7 +27,7 @@ export async function discardPasswordAt(login: Login, store: KeyStoreRecord): Pr
   return { state, since: store.credential.since, receipt, time, notReached };
 }
 
-/** Asks the HSMs that have not discarded the password yet, if they are still in the cluster. */
+/** Asks the remaining HSMs to discard the password. HSMs that have left the cluster are skipped. */
 export async function discardPasswordAtRemaining(
   credential: DiscardedCredential,
   store: KeyStoreRecord,

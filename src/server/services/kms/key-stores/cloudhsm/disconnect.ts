@@ -1,7 +1,7 @@
 /**
- * Disconnects a key store. The HSMs set the password of `kmsuser` to a random value that they do not keep,
- * and sign a receipt; then Lockholm erases the old password. The state stays DISCONNECTING until every HSM of
- * the cluster has changed it.
+ * Disconnects a CloudHSM key store. The HSMs set the password of `kmsuser`, the user that the store logs in
+ * as, to a random value that they do not keep, and sign a receipt; then Lockholm erases the old password. The
+ * state stays DISCONNECTING until every HSM of the cluster has changed it.
  *
  * If the server crashes between the HSM's reply and the commit, the receipt is lost. The HSMs then refuse the
  * stored passwords. Lockholm still erases them, and records that the store has no receipt.
@@ -38,6 +38,7 @@ export async function disconnectStore(timer: AttemptTimer, parts: StoreParts): P
   if (stored?.value.state !== 'DISCONNECTING' || stored.value.attempt !== attempt) return;
   const store = stored.value;
   parts.connections.close(store);
+  // `unheard`: one HSM has discarded the password, but others have not confirmed that yet.
   if (store.credential.state === 'unheard') return askRemaining(stored, store.credential, parts);
   if (!(await mayHaveLoggedIn(store, parts))) return finish(stored, store.credential, parts);
   const found = await findLogin(store, parts, false);
@@ -89,6 +90,7 @@ async function withoutLogin(
   failure: ConnectionFailure,
   parts: StoreParts,
 ): Promise<void> {
+  // `passing` means that the failure is temporary.
   const { code, passing } = failure;
   const none = await hasNoHsm(stored.value, parts);
   if ((!passing && code !== 'INTERNAL_ERROR') || none)
@@ -101,7 +103,10 @@ async function hasNoHsm(store: KeyStoreRecord, { clusters }: StoreParts): Promis
   return ((await clusters.find(store, store.clusterId))?.hsms.length ?? 0) === 0;
 }
 
-/** Marks the store as disconnected and deletes its passwords, except one that still belongs to the tenant. */
+/**
+ * Marks the store as disconnected and deletes its passwords, except a password that still belongs to the
+ * tenant.
+ */
 async function finish(stored: StoredKeyStore, credential: Credential, parts: StoreParts): Promise<void> {
   const store: KeyStoreRecord = { ...stored.value, state: 'DISCONNECTED', credential };
   const gone = credential.state === 'given' ? [] : (['current', 'next'] as const);

@@ -25,7 +25,8 @@ export async function eraseKey(
 ): Promise<ErasureReceipt | undefined> {
   try {
     const pool = await connections.pool(store);
-    // A receipt names only the current members, but former members may still have the key.
+    // List all HSMs that ever had the key. The signed receipt of the deletion names only the cluster's
+    // current members, but former members may still have the key.
     const holders = await pool.holders();
     const { receipt, peer } = await pool.run(async ({ connection }) => ({
       ...(await connection.call('deleteKey', { handle })),
@@ -49,8 +50,8 @@ const ORPHAN_RETRY_MS = 3_600_000;
 const PAGE = 10;
 
 /**
- * Runs the job that deletes an orphaned HSM key: one whose KMS key was never committed, or was destroyed
- * while the HSMs could not erase the material.
+ * Runs the job that deletes an orphaned HSM key, that is, a key whose KMS key was never committed, or was
+ * destroyed while the HSMs could not erase the material.
  */
 export async function dropOrphan(timer: OrphanTimer, keys: Keys, parts: StoreParts): Promise<void> {
   const { storeId, keyId, isIdChosen } = timer;
@@ -65,9 +66,9 @@ export async function dropOrphan(timer: OrphanTimer, keys: Keys, parts: StorePar
   const pool = await parts.connections.pool(stored.value);
   await pool.run(async ({ connection }) => {
     if (!isIdChosen) return deleteLeftovers(connection, id);
-    // Each CreateKey attempt schedules this job before it generates a key. If no later job is scheduled,
-    // every listed key belongs to an attempt that has ended. Otherwise the later job deletes the leftovers of
-    // all attempts.
+    // The caller chose the key id, so several CreateKey attempts may have used this label. Each attempt
+    // schedules this job before it generates a key. If no later job is scheduled, every listed key belongs to
+    // an attempt that has ended. Otherwise the later job deletes the leftovers of all attempts.
     const handles = await findLabelled(connection, id);
     if (await hasLaterTimer(timer, parts)) return;
     const used = (await keys.get(timer, id))?.value.inStore;
@@ -86,7 +87,8 @@ async function hasLaterTimer({ storeId, keyId }: OrphanTimer, { rows, clock }: S
 }
 
 /**
- * Deletes the HSM keys of `kmsuser` that have this label. The caller must ensure that no KMS key has this id.
+ * Deletes the HSM keys of `kmsuser` (the key store's HSM user) that have this label. The caller must ensure
+ * that no KMS key has this id.
  */
 export const deleteLeftovers = async (connection: HsmConnection, label: KeyId): Promise<void> =>
   deleteKeys(connection, await findLabelled(connection, label));

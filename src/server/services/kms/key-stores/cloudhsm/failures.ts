@@ -14,7 +14,10 @@ export interface ConnectionFailure {
   readonly message: string;
 }
 
-/** If HSMs fail for several reasons, the first one in this order is reported. */
+/**
+ * Maps HSM errors to connection error codes. If HSMs fail for several reasons, the first reason in this list
+ * is reported.
+ */
 const meanings: readonly (readonly [HsmErrorCode, ConnectionErrorCodeType, passing: boolean])[] = [
   ['wrong-credential', 'INVALID_CREDENTIALS', false],
   ['too-many-tries', 'USER_LOCKED_OUT', true],
@@ -56,7 +59,10 @@ export const noCredential: ConnectionFailure = {
     'the last disconnect discarded the password: let an administrator set a new one, and pass it to UpdateCustomKeyStore',
 };
 
-/** Returns whether the error concerns the user rather than the HSM. If so, no other HSM is tried. */
+/**
+ * Returns whether the error concerns the user that the store logs in as (`kmsuser`), rather than one HSM. If
+ * so, no other HSM is tried.
+ */
 export const isRefusal = (error: unknown): error is HsmError =>
   error instanceof HsmError && ['wrong-credential', 'user-not-found', 'user-logged-in'].includes(error.code);
 

@@ -13,7 +13,7 @@ export interface FindLoginParts {
   readonly credentials: Credentials;
 }
 
-/** `with`: the stored password that the HSM accepted. */
+/** A successful login. `with` names the stored password that the HSM accepted. */
 interface StoredLogin {
   readonly login: Login;
   readonly with: CredentialName;
@@ -23,13 +23,16 @@ export type FoundLogin = StoredLogin | { readonly failure: ConnectionFailure };
 export type Password = readonly [CredentialName, string];
 
 /**
- * An exclusive login is retried, because the HSM takes a moment to notice that a killed process has
- * disconnected.
+ * An exclusive login (`alone`) fails while another client is logged in as the same user. It is retried,
+ * because the HSM takes a moment to notice that a killed process has disconnected.
  */
 const EXCLUSIVE_LOGIN_ATTEMPTS = 10;
 const EXCLUSIVE_LOGIN_PAUSE_MS = 200;
 
-/** Tries the HSMs in turn until one accepts or refuses the user. The caller closes the connection. */
+/**
+ * Tries the HSMs in turn until one accepts or refuses the user. With `alone`, the login fails if another
+ * client is logged in as that user. The caller closes the connection.
+ */
 export async function findLogin(
   store: KeyStoreRecord,
   { clusters, credentials }: FindLoginParts,

@@ -1,5 +1,6 @@
 /**
- * Logs in to one HSM as `kmsuser`, after the HSM has proved that it is unlocked and in the store's cluster.
+ * Logs in to one HSM as `kmsuser`, the user of a CloudHSM key store, after the HSM has proved that it is
+ * unlocked and belongs to the store's cluster.
  */
 import { RENEW_COMMAND } from '../../../../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../../../../keys/hsm/client/connection.ts';
@@ -13,12 +14,16 @@ import { userRoles } from '../../../../../keys/hsm/protocol/values.ts';
 import type { HsmMember } from '../../hsm-clusters.ts';
 import { type KeyStoreRecord, KMS_USER } from '../../key-store.ts';
 
+/** The fields of a key store against which an HSM's identity is checked. */
 export type Trusted = Pick<KeyStoreRecord, 'clusterId' | 'clusterCertificate' | 'trustAnchor'>;
 
 export interface Login {
   readonly hsmId: string;
   readonly connection: HsmConnection;
-  /** Identifies the HSM session. The counters of key uses start at 1 in each session. */
+  /**
+   * Identifies the HSM session. The HSM numbers the uses of a key for the audit log, starting at 1 in each
+   * session.
+   */
   readonly session: string;
 }
 
@@ -42,8 +47,8 @@ export async function connectToHsm(
       : clusterCertificate,
     clusterKey,
     clusterId,
-    // Accept a locked or expired HSM here, to distinguish it from one of another cluster. Nothing is sent to
-    // it.
+    // Accept a locked or expired HSM here, to distinguish it from an HSM of another cluster. Nothing is sent
+    // to it.
     allowLocked: true,
     allowExpired: true,
   };

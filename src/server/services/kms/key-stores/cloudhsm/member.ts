@@ -11,8 +11,8 @@ import { connectToHsm, type Login, logIn, type Trusted } from './login.ts';
 
 const pauseAfter = exponentialBackoff(100, 1_000);
 /**
- * The pause after a refusal is long: a retry rarely helps, and wrong passwords count against this server's
- * address.
+ * The pause after an HSM has refused the login. It is long, because a retry rarely helps, and the HSM limits
+ * the wrong passwords from each network address.
  */
 const REFUSED_MS = 60_000;
 const MAX_REFUSALS = 2;
@@ -60,7 +60,7 @@ export class Member {
     this.#events.changed();
   }
 
-  /** Closes the connection, so that pending calls fail and it reconnects. */
+  /** Closes the connection, so that pending calls fail. The next `ensure` reconnects. */
   drop(login: Login): void {
     login.connection.close();
     if (this.login === login) this.login = undefined;

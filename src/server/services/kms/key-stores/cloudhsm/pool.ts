@@ -26,7 +26,8 @@ export interface PoolParts {
   readonly password: string;
   readonly warn: Warn;
   /**
-   * Called when no HSM accepts the user and at least one refuses the credentials, possibly more than once.
+   * Called when no HSM accepts the login and at least one refuses the credentials. It may be called more than
+   * once.
    */
   readonly refused: (refusal: HsmError) => void;
 }
@@ -34,7 +35,10 @@ export interface PoolParts {
 const REFRESH_MS = 250;
 /** How long a call waits for a usable HSM. */
 const WAIT_MS = 10_000;
-/** The shorter wait if every HSM reports that it is unusable. It exceeds the backoff in member.ts. */
+/**
+ * The shorter wait if every HSM reports that it is unusable. It is long enough for one more connection
+ * attempt (member.ts).
+ */
 const REFUSED_WAIT_MS = 1_500;
 const MAX_TRIES = 5;
 /** Errors after which another HSM may succeed. `not-allowed` means that the session was ended. */
@@ -52,7 +56,9 @@ export class StorePool {
   readonly #parts: PoolParts;
   readonly #members = new Map<string, Member>();
   readonly #stopRefreshing: () => void;
+  /** Schedules the calls if the cluster uses a hardware HSM. */
   #deviceQueue: AdaptiveQueue | undefined;
+  /** The logins that are currently usable. */
   #open: readonly Login[] = [];
   #changed = Promise.withResolvers<void>();
   #hasLockedHsm = false;
@@ -98,9 +104,9 @@ export class StorePool {
         return await (this.#deviceQueue?.run(currentParty(), () => work(login)) ?? work(login));
       } catch (error) {
         if (!(error instanceof HsmError && temporary.includes(error.code))) throw error;
-        // All members share the hardware HSM, so another member would be busy too.
+        // Do not retry: all HSMs of the cluster share the hardware HSM, so another member would be busy too.
         if (error.code === 'busy' && this.#deviceQueue !== undefined) throw error;
-        // An HSM that answers `busy` is healthy.
+        // Close the connection, unless the HSM answered `busy`, which shows that it is healthy.
         if (error.code !== 'busy') this.#drop(login);
         if (this.#closed) throw this.#failure();
         if (tries === MAX_TRIES) throw error;
@@ -232,8 +238,8 @@ const isUnchanged = (was: HsmMember, is: HsmMember | undefined): boolean =>
   is.certification?.trustAnchor === was.certification?.trustAnchor;
 
 /**
- * Creates an error that explains how to unlock the HSMs. It reaches the KMS caller, as the tenant has the
- * unlock code.
+ * Creates an error that explains how to unlock the HSMs. The KMS caller sees the message, because the tenant,
+ * not the operator, has the code that unlocks them.
  */
 const allLocked = ({ clusterId, region }: KeyStoreRecord): HsmError =>
   new HsmError(

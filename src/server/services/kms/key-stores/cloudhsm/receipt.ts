@@ -1,6 +1,7 @@
 /**
- * Verifies the signed receipts of a key store's HSMs. A receipt must chain to the key in its own cluster's
- * certificate, because the customer's CA may have signed other clusters too.
+ * Verifies receipts, the statements with which a key store's HSMs confirm that they have deleted a key or
+ * discarded a password. A receipt must chain to the key in its own cluster's certificate, because the
+ * customer's CA may have signed other clusters too.
  */
 import type { HsmPeer } from '../../../../../keys/hsm/client/trust.ts';
 import { untrusted } from '../../../../../keys/hsm/protocol/chain.ts';

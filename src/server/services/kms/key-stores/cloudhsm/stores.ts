@@ -1,6 +1,6 @@
 /**
- * The dependencies of the jobs that connect, disconnect and clean up CloudHSM key stores. ../start.ts creates
- * them.
+ * The dependencies of the jobs that connect, disconnect and clean up CloudHSM key stores. `bindKeyStores` in
+ * ../start.ts creates them.
  */
 import type { Clock } from '../../../../../base/clock.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';

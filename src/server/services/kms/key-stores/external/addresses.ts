@@ -29,7 +29,10 @@ const special = listOf([
   ...['198.51.100.0/24', '203.0.113.0/24', '224.0.0.0/3'],
   ...['2001::/23', '2001:db8::/32', '2002::/16', '3fff::/20'],
 ]);
-/** This range excludes the IPv6 addresses that stand for IPv4 ones: mapped, compatible and NAT64. */
+/**
+ * The public IPv6 range. It excludes the IPv6 addresses that stand for IPv4 addresses: mapped, compatible and
+ * NAT64.
+ */
 const globalUnicast = listOf(['2000::/3']);
 
 /** Returns whether an address belongs to the public internet. */
@@ -39,7 +42,10 @@ export function isPublicAddress(address: string): boolean {
   return family === 'ipv4' || globalUnicast.check(address, family);
 }
 
-/** Returns the addresses that are public or in the entry's networks. Throws ProxyFailure if there is none. */
+/**
+ * Returns the addresses that are public or in the networks of `entry`, the host's entry in the operator's
+ * allow list. Throws ProxyFailure if no address remains.
+ */
 export function allowedAddresses(
   addresses: readonly string[],
   entry: AllowedProxy | undefined,

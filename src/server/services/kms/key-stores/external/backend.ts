@@ -39,14 +39,14 @@ export function externalBackend(
     const key = await externalKey(material, call);
     const { reply, use } = await engine.use<'encrypt' | 'generateDataKey'>(material.inner, request);
     try {
-      // The nonce stays in the header, so that a proxy cannot answer with the inner layer of another
-      // ciphertext.
+      // The engine's nonce stays in the unencrypted header, so that a proxy cannot answer with the inner
+      // layer of another ciphertext.
       const header = Buffer.concat([name, reply.ciphertext.subarray(NAME_SIZE, HEADER_SIZE)]);
       const inner = reply.ciphertext.subarray(HEADER_SIZE);
       const outer = await proxies.encrypt(key, inner, associatedData(header, request.context));
       return { reply: { ...reply, ciphertext: encodeCiphertext(header, outer) }, use };
     } catch (error) {
-      // The engine has counted this use. Record it, or the counters in the audit log would show a gap.
+      // Record the engine's use of the key in the audit event, although the call fails.
       call.record.uses.push(use);
       if ('plaintext' in reply) (reply.plaintext as Uint8Array).fill(0);
       throw error;

@@ -35,7 +35,10 @@ export const hasValidSizes = ({ metadata, iv, ciphertext, tag }: OuterLayer): bo
 export const associatedData = (header: Uint8Array, context: Uint8Array): Buffer =>
   Buffer.concat([header, hash('sha256', context, 'buffer')]);
 
-/** Builds the ciphertext blob. `header` consists of the key's name and the engine's nonce. */
+/**
+ * Builds the ciphertext blob. `header` consists of the bytes that identify the key and its material (`name`),
+ * and the engine's nonce.
+ */
 export const encodeCiphertext = (header: Uint8Array, { metadata, iv, ciphertext, tag }: OuterLayer): Buffer =>
   Buffer.concat([header, Buffer.of(metadata.length, iv.length), metadata, iv, ciphertext, tag]);
 

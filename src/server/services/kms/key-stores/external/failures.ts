@@ -17,7 +17,7 @@ interface FailureRow {
   readonly key?: string;
   /** The code of a failed connection. Default: XKS_PROXY_INVALID_RESPONSE. */
   readonly connection?: ConnectionErrorCodeType;
-  /** Set if the proxy works, and refused one key, caller or ciphertext. */
+  /** Set if the proxy works, but has refused this particular key, caller or ciphertext. */
   readonly isRefusal?: true;
 }
 
@@ -137,7 +137,10 @@ export class ProxyFailure extends Error {
     return this.#row.connection ?? 'XKS_PROXY_INVALID_RESPONSE';
   }
 
-  /** Returns the error for a change of a store, the creation of a key, or a cryptographic operation. */
+  /**
+   * Returns the KMS error for what was being done: a change of a store, the creation of a key, or a
+   * cryptographic operation.
+   */
   toServiceError(during: 'store' | 'key' | 'use'): ServiceError {
     const {
       message,

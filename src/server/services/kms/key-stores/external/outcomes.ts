@@ -29,12 +29,15 @@ export class ProxyOutcomes {
     this.#warn = warn;
   }
 
-  /** Returns whether the latest use of one of the store's keys failed recently, other than by a refusal. */
+  /**
+   * Returns whether the latest use of one of the store's keys failed recently. It does not count as a failure
+   * if a working proxy refused one key, caller or ciphertext.
+   */
   isFailing(storeId: string): boolean {
     return this.#clock.now() - (this.#failed.get(storeId) ?? Number.NEGATIVE_INFINITY) < FAILING_MS;
   }
 
-  /** Counts the outcome of `work`, and passes it on. */
+  /** Counts the outcome of `work`, and returns its result or rethrows its error. */
   async ofHealthCheck<T>(store: ExternalStoreRecord, work: Promise<T>): Promise<T> {
     try {
       const result = await work;

@@ -33,7 +33,7 @@ export class XksProxies {
   readonly outcomes: ProxyOutcomes;
   readonly #engine: Engine;
   readonly #transport: ProxyTransport;
-  /** Caches the secret access key for each version of a store's row. */
+  /** Caches the secret access key for each version of a store's database row. */
   readonly #secrets = new WeakMap<ExternalStoreRecord, string>();
 
   constructor({
@@ -47,7 +47,7 @@ export class XksProxies {
     this.outcomes = new ProxyOutcomes(clock, warn);
   }
 
-  /** Encrypts a store's secret access key, and returns the resulting token in base64. */
+  /** Encrypts a store's secret access key, and returns the ciphertext in base64. */
   async sealSecret(store: StoreName, password: string): Promise<string> {
     const binding = encodeBinding(proxyCredentialBinding(store));
     const { token } = await this.#engine.call('sealStoreCredential', { binding, password });
@@ -92,8 +92,8 @@ export class XksProxies {
   }
 
   /**
-   * Calls Encrypt. The proxy's integrity value (appendix C) confirms that exactly the returned bytes will
-   * decrypt.
+   * Calls Encrypt. The proxy's integrity value (appendix C of the specification) confirms that exactly the
+   * returned bytes will decrypt.
    */
   encrypt(use: ExternalKeyUse, plaintext: Uint8Array, aad: Buffer): Promise<OuterLayer> {
     const members = {

@@ -34,7 +34,8 @@ import { ProxyFailure, rethrowFor } from './failures.ts';
 const TYPE = 'EXTERNAL_KEY_STORE';
 
 /**
- * Creates a disconnected store if its proxy answers, and returns its id. A repeated request gets the same id.
+ * Creates a disconnected store if its XKS proxy passes a health check, and returns its id. A repeated request
+ * gets the same id.
  */
 export async function createExternalStore(
   input: CreateCustomKeyStoreRequest,
@@ -103,6 +104,7 @@ export async function updateExternalStore(
   requireFreeName(store, ofBothTypes);
   requireFreeUri(store, external);
   if (changesProxy) await kms.proxies.checkHealth(store, call).catch(rethrowFor('store'));
+  // If the credential was replaced, schedule the erasure of the old one from the database.
   const erasure = credential === undefined ? {} : kms.timers.eraseAt(call.time);
   await call.commit(joinChanges(change, externalStoreTable.update(stored, store), erasure));
   return {};
@@ -157,6 +159,7 @@ const sealCredential = async (
 
 const uriOf = ({ endpoint, path }: ExternalStoreRecord): string => endpoint.toLowerCase() + path;
 
+/** Whether `again` repeats the request that created `first`, with the same URI and credential. */
 async function isRetryOf(first: ExternalStoreRecord, again: ExternalStoreRecord, { proxies }: Kms) {
   // Comparing hashes keeps the time of the comparison independent of the secret.
   const digest = async (store: ExternalStoreRecord) =>

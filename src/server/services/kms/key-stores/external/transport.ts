@@ -36,9 +36,12 @@ export interface ProxyRequest {
   readonly host: string;
   readonly path: string;
   readonly body: string;
-  /** Requests with the same value share connections. Without one, the request has a connection of its own. */
+  /**
+   * Requests with the same value share connections. If it is undefined, the request has a connection of its
+   * own.
+   */
   readonly pool: string | undefined;
-  /** Returns the signed headers for the value of the Host header. */
+  /** Returns the signed headers of the request. `authority` is the value of its Host header. */
   sign(authority: string): OutgoingHttpHeaders;
 }
 
@@ -60,7 +63,7 @@ class Pools extends TlsAgent {
   readonly #maxIdle: number;
 
   constructor(maxIdle: number) {
-    // A resumed TLS session would skip the check of the certificate.
+    // Cache no TLS sessions, because a resumed session would skip the check of the certificate.
     super({ keepAlive: true, timeout: IDLE_MS, maxCachedSessions: 0 }, DIRECT.trust, undefined);
     this.#maxIdle = maxIdle;
   }
@@ -88,10 +91,14 @@ class Pools extends TlsAgent {
 /** The proxy closed an idle connection just as it was reused. */
 class StaleConnection extends Error {}
 
+/** The cache key for hosts that are not in the allow list. */
 const UNLISTED = {};
 
 interface Trust {
-  /** The CAs of the entry, or else the default ones, which follow NODE_EXTRA_CA_CERTS. */
+  /**
+   * The CAs of the host's entry in the allow list, or else the default ones, which follow
+   * NODE_EXTRA_CA_CERTS.
+   */
   readonly authorities: string | readonly string[];
   readonly id: string;
   readonly secureContext: SecureContext;
@@ -122,7 +129,7 @@ export class ProxyTransport {
       return await attempt(asked.pool === undefined ? undefined : this.#pools);
     } catch (error) {
       if (!(error instanceof StaleConnection)) throw error;
-      // No call of the specification changes anything, so a second attempt is safe.
+      // No call of the XKS proxy API changes anything, so a second attempt is safe.
       return attempt();
     }
   }
@@ -132,13 +139,14 @@ export class ProxyTransport {
   }
 
   #options({ host, path, pool, sign }: ProxyRequest, entry: AllowedProxy | undefined): Options {
-    // Node does not call `lookup` for an address.
+    // Check a literal IP address here, because Node does not call `lookup` for it.
     if (isIP(host) !== 0) allowedAddresses([host], entry);
     const port = entry?.port ?? 443;
     const { id, secureContext } = this.#trustOf(entry);
     return {
       method: 'POST',
-      // `URL` would rewrite a name such as 0x7f.1 as an address, for which Node skips `lookup`.
+      // Pass the host as it was given. `URL` would rewrite a name such as 0x7f.1 as an address, for which
+      // Node skips `lookup`.
       hostname: host,
       port,
       path,
