@@ -1,6 +1,7 @@
 /**
  * Refuses requests whose host name is ambiguous, because they could reach a different bucket or object than
- * the client intended. platform/api/bucket-host.ts explains how that can happen.
+ * the client intended. For example, `PUT /logs/pay.csv` to `payroll.example.com` can mean the object
+ * `logs/pay.csv` in the bucket `payroll`, or `pay.csv` in the bucket `logs` (platform/api/bucket-host.ts).
  */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { HostMeaning, ServerNames } from '../../../platform/api/bucket-host.ts';
@@ -11,7 +12,10 @@ import { isBucketName } from '../model/names.ts';
 import { getBucket } from '../model/rows.ts';
 import { isS3Path } from '../operations/shared/request.ts';
 
-/** A bucket name has at most 63 characters, and a dot follows it. */
+/**
+ * The length of a host name's start that can hold a bucket name: a bucket name has at most 63 characters, and
+ * a dot follows it.
+ */
 const BUCKET_AND_DOT = 64;
 
 /** Throws InvalidRequest if the host name or the path alone shows that the request cannot be served. */
@@ -73,7 +77,7 @@ export async function followNodeNames(names: ServerNames, rows: Rows, feed: Chan
     for (const { value } of nodes) names.addMachine(value.host);
     known = new Set(nodes.map(({ id }) => id));
   };
-  // Every heartbeat changes a row, so reload only when a new node appears.
+  // Every heartbeat of a node changes its database row, so reload only when a new node appears.
   feed.watch(
     nodeTable,
     (changes) => (changes === 'unknown' || changes.some(({ id }) => !known.has(id))) && load(),
