@@ -3,9 +3,10 @@
  * user of an account. The custody report uses it to work out who could read data.
  *
  * A test in a statement (of its principal, resource or a condition) is *open* if its result differs within
- * the set. `decide` is called twice. For the best case, open tests hold in every Allow and fail in every
- * Deny. For the worst case, it is the reverse. The two results bound the outcome of every request in the set,
- * because `decide` is monotone: more Allows and fewer Denies never remove access.
+ * the set. `decide`, the evaluator for single requests, is called twice. For the best case, open tests hold
+ * in every Allow and fail in every Deny. For the worst case, it is the reverse. The two results bound the
+ * outcome of every request in the set, because `decide` is monotone: more Allows and fewer Denies never
+ * remove access.
  */
 import type { ConditionValues } from '../base/aws/call.ts';
 import { BudgetExceeded, StepBudget } from '../base/scheduling/step-budget.ts';
@@ -172,6 +173,8 @@ class Rounding {
         ((fewest, hasBoundary) => {
           const { names } = partsOf(statement);
           this.request.budget.spend(VALUE_STEPS * names.length);
+          // `fewest` has the names that all callers in the set share. `most` adds every listed name that some
+          // caller has.
           const most = { ...fewest, names: [...fewest.names, ...names.filter(this.#set.callers.mayBeNamed)] };
           const [narrow, wide] = source.principal?.not ? [most, fewest] : [fewest, most];
           namesAll = match(narrow, hasBoundary) !== undefined;
@@ -189,7 +192,7 @@ class Rounding {
   }
 
   /**
-   * Describes the open tests of resource and conditions. Returns undefined if one fails for the whole set.
+   * Describes the open tests of resource and conditions. Returns undefined if a test fails for the whole set.
    */
   #openTests(statement: CompiledStatement): readonly string[] | undefined {
     const { not = false, values = [] } = statement.source.resource ?? {};
@@ -259,6 +262,7 @@ export const literalBeginning = (pattern: string): string => pattern.split(/[*?$
 function matchesNone(pattern: string, prefix: string): boolean {
   const literal = literalBeginning(pattern);
   if (literal.startsWith(prefix)) return false;
-  // The parts that an ARN pattern omits match anything.
+  // A pattern without wildcards that is only the start of `prefix` matches nothing, unless it omits some of
+  // an ARN's six parts. Omitted parts match anything.
   return !prefix.startsWith(literal) || (literal === pattern && pattern.split(':').length >= 6);
 }

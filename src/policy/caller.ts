@@ -73,6 +73,9 @@ export function callerByArn(arn: string): PolicyCaller | undefined {
   }
 }
 
+/**
+ * Builds a caller. `names` are its own ARNs, and `source` has the ARN of the role or user behind a session.
+ */
 function describe(
   account: AccountId,
   type: string,

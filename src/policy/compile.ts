@@ -44,7 +44,7 @@ export interface CompiledStatement {
   /** The zero-based position in the policy. */
   readonly position: number;
   readonly source: Statement;
-  /** Whether the version of its policy has variables. */
+  /** Whether its policy's version supports policy variables, such as `${aws:username}`. */
   readonly variables: boolean;
   readonly coversAction: (action: string, budget: StepBudget) => boolean;
   /** Whether action, resource and conditions match. */
@@ -94,6 +94,7 @@ function compileStatement(
 ): Omit<CompiledStatement, 'policy' | 'position'> {
   const { id, effect, action, resource, principal } = statement;
   const matchesAction = compileActions(action);
+  // An Allow with NotAction never matches Lockholm's own administrative actions (own-actions.ts).
   const coversAction: typeof matchesAction =
     effect === 'Allow' && action.not
       ? (name, budget) => !isAdministrative(name) && matchesAction(name, budget)
@@ -161,6 +162,7 @@ export function compileResources(
  */
 function compileResource(text: string, variables: boolean): Comparison {
   const parts: ArnPattern = compileArnPattern(text, variables);
+  // Whether the pattern has a `*` at the end of a segment, and so is also tried against the whole ARN.
   const reaches = /\*:/.test(text) && !text.includes('${');
   const whole = compileWildcards(text);
   return (arn, evaluation) => {
@@ -209,6 +211,7 @@ export function compileCondition(
   const { negated, quantifier, ifExists } = operator;
   // A value can have other names, such as a key's aliases. Callers choose alias names, so a pattern meant for
   // keys, such as `*key/ID`, must not grant access to `alias/key/ID`.
+  // `admits` is true if a match would widen access.
   const admits = (effect === 'Allow') !== negated;
   const forOtherNames = admits
     ? comparisons.filter((_, index) => isForOtherNames(values[index] ?? ''))
@@ -235,7 +238,8 @@ export function compileCondition(
     return negated && (!unresolved || effect === 'Deny');
   };
   if (quantifier === undefined) {
-    // A caller must not mask `Team` with `team`: an Allow needs all values to match, a Deny only one.
+    // A caller must not mask `Team` with `team`: an Allow needs all values to match, and a Deny needs only
+    // one.
     const needsAll = WITH_NAME.test(key) ? effect === 'Allow' : negated;
     return (evaluation) => {
       const found = valuesOfKey(key, evaluation);

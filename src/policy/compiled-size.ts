@@ -3,13 +3,14 @@ import type { CompiledPolicy } from './compile.ts';
 
 const CHARACTER_BYTES = 16;
 /**
- * The size of one value's matcher. The largest is an ARN's, which has a pattern for each of its six parts.
+ * The size of one value's matcher. The largest matcher is that of an ARN, which has a pattern for each of its
+ * six parts.
  */
 const MATCHER_BYTES = 1000;
 
 /**
- * Returns an upper estimate in bytes. It counts commas and braces, because one precedes every value,
- * condition and variable.
+ * Returns an upper estimate in bytes. It counts commas and braces, because a comma or a brace precedes every
+ * value, condition and variable.
  */
 export function compiledSize({ text = '' }: Pick<CompiledPolicy, 'text'>): number {
   let matchers = 0;

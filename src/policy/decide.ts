@@ -27,7 +27,7 @@ export interface Policies {
   readonly grant?: PrincipalMatch | undefined;
 }
 
-/** The facts about the resource that affect the evaluation. */
+/** The properties of the resource that affect the evaluation. */
 export interface PolicySubject {
   readonly resourceAccount: AccountId | undefined;
   /**

@@ -11,8 +11,8 @@ import { operatorNamed } from './operators.ts';
  * Where a policy is attached, which determines its required and forbidden elements.
  * - `key`: like AWS KMS, the parser accepts statements that lack Action or Resource, or have a malformed
  *   resource. They have no effect.
- * - `new-identity`: actions and resources are left to iam/identity-policy.ts, which validates them in AWS's
- *   order.
+ * - `new-identity`: an identity-based policy that is being saved. Its actions and resources are left to
+ *   iam/identity-policy.ts, which validates them in AWS's order.
  */
 export type Attachment = 'identity' | 'new-identity' | 'resource' | 'trust' | 'key';
 

@@ -100,7 +100,10 @@ export function recordedAllowance({ kind, statement }: Allowance): RecordedState
 const BY_GRANT: RecordedStatement = { kind: 'grant' };
 const recorded = new WeakMap<CompiledStatement, RecordedStatement>();
 
-/** Truncates the Sid, which in a key policy can be as long as the policy. */
+/**
+ * Returns the statement's id for the audit log. It truncates the Sid, which in a key policy can be as long as
+ * the policy.
+ */
 const nameOf = ({ id }: CompiledStatement): string => id.slice(0, 128);
 
 /** These limits keep a decision within the audit log's limit of 28 KiB. */
@@ -132,6 +135,7 @@ export function recordedRefusal(
   return { missing: isDenied ? [] : decision.missing, statements };
 }
 
+/** Returns the Allow statements that would match the request if their conditions held. */
 const almostAllowing = (
   missing: readonly PolicyKind[],
   request: AccessRequest,

@@ -6,15 +6,15 @@ import { type Condition, parsePolicy } from './document.ts';
 import { lowerCase } from './pattern.ts';
 
 /**
- * The claims that identify a customer of an issuer. The audience is not one, because a client can request any
- * audience.
+ * The claims that identify a customer of an issuer. The audience is not such a claim, because a client can
+ * request any audience.
  */
 const IDENTIFYING =
   /:(?:sub|email|groups|roles|hd|job_workflow_ref|repository|repository_id|repository_owner|repository_owner_id|project_path|namespace_id)$/;
 
 /**
- * Whether a condition admits only certain customers of an issuer. `repo:*` admits all, `*@example.com` does
- * not.
+ * Whether a condition admits only certain customers of an issuer. For example, `*@example.com` does, but
+ * `repo:*` admits all customers.
  */
 export const limitsClaim = (condition: Condition): boolean =>
   IDENTIFYING.test(lowerCase(condition.key)) && limitsValues(condition);

@@ -15,7 +15,8 @@ import {
 
 /**
  * Compares a request value with a policy value. Returns undefined if a variable is unresolved or the request
- * value has the wrong type for the operator. For `ignoresAsciiCase`, see `ConditionValues`.
+ * value has the wrong type for the operator. With `ignoresAsciiCase`, string operators treat upper-case and
+ * lower-case ASCII letters as equal.
  */
 export type Comparison = (
   value: string,
@@ -23,6 +24,7 @@ export type Comparison = (
   ignoresAsciiCase?: boolean,
 ) => boolean | undefined;
 
+/** The implementation of one operator. */
 interface OperatorRow {
   /** Whether the value is valid for this operator in a policy. */
   readonly accepts: (value: string) => boolean;
@@ -101,6 +103,7 @@ function parseDate(value: string): number | undefined {
   return Number.isNaN(milliseconds) ? undefined : milliseconds;
 }
 
+/** Returns a numeric or date operator, which parses both values and compares them with `holds`. */
 const ordered = (
   parse: (value: string) => number | undefined,
   holds: (value: number, limit: number) => boolean,

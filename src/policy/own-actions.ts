@@ -46,7 +46,7 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   ListCopyMarks: 'ordinary',
   ListMigrationRecords: 'ordinary',
 
-  // HSM machines and their recovery. An image contains the keys of a cluster.
+  // HSM machines and their recovery. An HSM image is a backup with the keys of a CloudHSM cluster.
   AddHsmMachine: 'administrative',
   DeclareHsmMachine: 'administrative',
   GetHsmImage: 'administrative',
@@ -86,8 +86,9 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
 };
 
 /**
- * The actions of the XKS proxy service. Changes are administrative because a proxy has long-term credentials,
- * and its external keys determine what those credentials can use.
+ * The actions of the service that makes Lockholm an external key store (XKS) proxy. Changes are
+ * administrative because a proxy has long-term credentials, and its external keys determine what those
+ * credentials can use.
  */
 const xksActions: Readonly<Record<keyof typeof xks.operations, ActionClass>> = {
   CreateProxy: 'administrative',

@@ -5,14 +5,14 @@
 import type { ConditionValues } from '../base/aws/call.ts';
 import type { StepBudget } from '../base/scheduling/step-budget.ts';
 
-/** The values of a request's condition keys, by the key's name in lower case. An absent key has none. */
+/** The values of a request's condition keys, by the key's name in lower case. An absent key has no values. */
 export interface Context {
   get(key: string): readonly string[] | undefined;
 }
 
 /**
- * The part of a request that comparisons need. If the budget runs out, they throw BudgetExceeded instead of
- * guessing.
+ * The part of a request that comparisons need. `budget` limits the work for one request. If it runs out,
+ * comparisons throw BudgetExceeded instead of guessing.
  */
 export interface Evaluation {
   readonly context: Context;
@@ -52,7 +52,7 @@ interface Variable {
 /** A pattern split at its first wildcard, because the literal prefix decides most comparisons. */
 export interface Glob {
   readonly plain: string;
-  /** From the first wildcard on; empty if there is none. */
+  /** From the first wildcard on; empty if the pattern has no wildcard. */
   readonly rest: string;
 }
 

@@ -8,7 +8,7 @@ import type { Principals } from './document.ts';
 
 /** A caller, as a Principal element sees it. Names are in the form that `principalName` returns. */
 export interface PolicyPrincipal {
-  /** The account that the caller belongs to. Services and anonymous callers have none. */
+  /** The account that the caller belongs to. Services and anonymous callers have no account. */
   readonly account: AccountId | undefined;
   readonly isRoot: boolean;
   /**
@@ -38,7 +38,7 @@ const ROOT_NAME = /^AWS:([0-9]{12}):root$/;
 
 /**
  * Extracts the account, type and name from a principal's ARN. Partition and service are ignored when
- * principals are compared. So is the path, which session ARNs do not have.
+ * principals are compared. The path is ignored too, because session ARNs have no path.
  */
 const ARN = /^arn:[^:]*:(?:iam|sts)::([0-9]{12}):(?:((?:user|role)\/)(?:.*\/)?)?([^/].*)$/s;
 
@@ -52,7 +52,7 @@ export function principalName(kind: string, name: string): string {
 
 /**
  * Compiles Principal or NotPrincipal. A Deny with NotPrincipal always applies to callers that have a
- * boundary.
+ * permissions boundary.
  */
 export function compilePrincipals({ not, values }: Principals, effect: 'Allow' | 'Deny'): PrincipalMatcher {
   const listed = new Set(values.map(({ kind, name }) => principalName(kind, name)));

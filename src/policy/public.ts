@@ -31,9 +31,12 @@ const namesAnyToken = ({ principal, conditions }: Statement): boolean =>
     ({ kind, name }) => kind === 'Federated' && !name.includes(':saml-provider/'),
   ) && !conditions.some(limitsClaim);
 
-/** These operators fail if the key is absent, unlike those with `IfExists` or `ForAllValues`. */
+/**
+ * The operators that require a match. They fail if the key is absent, unlike those with `IfExists` or
+ * `ForAllValues`.
+ */
 const MATCHING = /^(?:ForAnyValue:)?(?:StringEquals(?:IgnoreCase)?|StringLike|ArnEquals|ArnLike|IpAddress)$/;
-/** These operators hold if the key is absent, unlike those with `ForAnyValue`. */
+/** The operators that require a mismatch. They hold if the key is absent, unlike those with `ForAnyValue`. */
 const NEGATED =
   /^(?:ForAllValues:)?(?:StringNotEquals(?:IgnoreCase)?|StringNotLike|ArnNotEquals|ArnNotLike|NotIpAddress)(?:IfExists)?$/;
 
@@ -56,7 +59,8 @@ export const exemptsOnlyFixed = (condition: Condition): boolean =>
 
 function hasFixedValues({ operator, key, values }: Condition): boolean {
   const name = lowerCase(key);
-  // A string operator would compare an address with the text of a network.
+  // IP operators count only with `aws:SourceIp`, and that key only with IP operators. A string operator would
+  // compare an address with the text of a network.
   if (operator.includes('IpAddress') !== (name === 'aws:sourceip')) return false;
   const isFixed = limitingKeys.get(name);
   return isFixed !== undefined && values.every(isFixed);

@@ -14,7 +14,7 @@ const curves: Readonly<Record<string, ECDSA>> = {
   secp521r1: p521,
   secp256k1,
 };
-/** Like OpenSSL, allow `s` in the upper half of the group order. */
+/** Sign the digest as it is. Like OpenSSL, allow `s` in the upper half of the group order. */
 const options = { prehash: false, lowS: false } as const;
 
 /** The encoding of a signature: ASN.1 DER, or `compact`, which is r || s. */

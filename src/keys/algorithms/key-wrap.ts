@@ -34,6 +34,7 @@ const modes = {
 } as const;
 type Mode = keyof typeof modes;
 
+/** The size in bytes of the single-use AES key of CKM_RSA_AES_KEY_WRAP. */
 export const TEMPORARY_KEY_SIZE = 32;
 /**
  * The number of random bytes in a temporary key. 192 bits far exceed the strength of RSA-4096. The remaining
@@ -85,6 +86,7 @@ export function decryptOaep(
   }
 }
 
+/** Computes the marker that ends a temporary key, from the key's random bytes. */
 const markOf = (key: Uint8Array): Buffer =>
   createHash('sha256')
     .update('lockholm/rsa-aes-temporary-key/1')
@@ -96,8 +98,9 @@ const markOf = (key: Uint8Array): Buffer =>
  * Returns whether the bytes are a temporary AES key that `wrapRsaAes` generated.
  *
  * The output of `wrapRsaAes` begins with an ordinary OAEP ciphertext. A caller who unwrapped that part alone
- * would get a key that decrypts the rest, regardless of any unwrap template. Temporary keys therefore end in
- * a marker, which any other key has with a probability of 2^-64.
+ * would get a key that decrypts the rest, regardless of any PKCS #11 unwrap template (the attributes that
+ * unwrapped keys must have). Temporary keys therefore end in a marker, which any other key has with a
+ * probability of 2^-64.
  */
 export const isTemporaryKey = (key: Uint8Array): boolean =>
   key.length === TEMPORARY_KEY_SIZE && timingSafeEqual(markOf(key), key.subarray(RANDOM_SIZE));

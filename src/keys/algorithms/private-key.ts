@@ -12,6 +12,7 @@ export const MAX_EXPONENT = 2n ** 32n;
 const MAX_MODULUS_BITS = 4096;
 /** The primes must differ within this many top bits, or Fermat's method finds them (FIPS 186-5, A.1.1). */
 const DISTINCT_BITS = 100;
+/** The message that is signed to test a key pair. */
 const PROBE = Buffer.from('lockholm/key-pair/1');
 
 /**

@@ -1,6 +1,6 @@
 /**
  * The engine's end of its connection with an API process. It reads requests, runs the handlers of this
- * engine's lane (fast or slow), and sends the replies.
+ * engine's lane (`fast` for symmetric cryptography, `slow` for the rest), and sends the replies.
  */
 import type { Socket } from 'node:net';
 import { type Field, FrameError, type Reader, text, u8 } from '../../base/wire/codec.ts';
@@ -14,6 +14,7 @@ import { EngineError, engineErrorCodes, type MessageName, messages } from './pro
 
 /** The limit of pending asynchronous requests. At the limit, reading pauses until one completes. */
 const MAX_PENDING = 256;
+/** The message that replaces the text of an unexpected error. */
 const INTERNAL = 'the engine failed';
 
 type Handle = (request: unknown) => unknown;
@@ -36,7 +37,10 @@ export function routesOf(handlers: Partial<Handlers>): Routes {
   return routes;
 }
 
-/** Returns the handler of `hello`, which reports the engine's lane and whether it is sealed. */
+/**
+ * Returns the handler of `hello`, which reports the engine's lane the version (`epoch`) of its internal keys,
+ * and whether it is sealed, that is, still lacks those keys.
+ */
 export const helloHandler =
   (lane: Lane, domain: Domain): Handlers<'hello'>['hello'] =>
   () => ({

@@ -40,30 +40,32 @@ export interface DomainState {
   /** The version of the state. It starts at 1, and rises with each change. */
   readonly epoch: number;
   readonly keys: ReadonlyMap<number, DomainKey>;
-  /** The domain key that encrypts new tokens. */
+  /** The domain key that encrypts new tokens (stored secrets). */
   readonly current: DomainKey;
   /** The key that authenticates database rows (rows.ts). */
   readonly rowKey: KeyObject;
   /** The HMAC keys of material ids and fingerprints (material-ids.ts). */
   readonly materialIdKey: KeyObject;
   readonly fingerprintKey: KeyObject;
-  /** The current session key, then the previous one if it is kept. */
+  /** The current session key, followed by the previous session key if that is kept. */
   readonly sessionKeys: readonly SessionKey[];
   /** Whether the data folder was created with `--dev`. Every later state inherits this flag. */
   readonly isDev: boolean;
   /**
-   * The lowest serial number that the custodians' approval rules may have. Absent if there are no custodians.
+   * The lowest serial number that the rules for multi-party approval may have. Absent if the server has no
+   * approvers (custodians).
    */
   readonly rulesSerial?: number;
   /**
-   * The generation of the seal for which the keys were last replaced. It is absent before the first rotation.
+   * The generation (a number that each rotation raises) of the seal for which the keys were last replaced. It
+   * is absent before the first rotation.
    */
   readonly sealGeneration?: number;
   /** During a rotation of the seal, the previous row key. It verifies the rows that have no new MAC yet. */
   readonly formerRowKey?: KeyObject;
   /**
-   * Set in every new state. Without it, the audit log does not track the rows that authorization depends on,
-   * so the API process refuses the state.
+   * Set in every new state. In an older state without this flag, the audit log does not track the database
+   * rows that authorization depends on, so the API process refuses the state.
    */
   readonly hasRowLog?: true;
 }
@@ -224,6 +226,7 @@ function decodeRecords(epoch: number, records: Buffer): DomainState | undefined 
   return assemble(epoch, keys, sessionKeys, single);
 }
 
+/** Builds the state from its records. `single` has the records that may occur only once, by tag. */
 function assemble(
   epoch: number,
   keys: ReadonlyMap<number, DomainKey>,
@@ -249,6 +252,7 @@ function assemble(
     ...(formerRowKey && { formerRowKey }),
     ...(single.get(tags.rowLog)?.length === 0 && { hasRowLog: true as const }),
   };
+  // Refuse unknown or malformed records: there must be the four required ones, and valid optional ones.
   if (single.size !== 4 + (isDev ? 1 : 0) + Object.keys(optional).length) return undefined;
   if (!current || !rowKey || !materialIdKey || !fingerprintKey) return undefined;
   return { epoch, keys, current, rowKey, materialIdKey, fingerprintKey, sessionKeys, isDev, ...optional };

@@ -1,6 +1,10 @@
 /**
  * Holds the engine's root key and its current domain state, which has the server's internal keys
  * (domain-state.ts).
+ *
+ * The state has *domain keys*, which encrypt stored secrets (*tokens*), a *row key*, which authenticates
+ * database rows, and *session keys*, from which the secrets of STS sessions are derived. Its *epoch* is a
+ * version number that only rises. An engine that has no state yet is *sealed*.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE } from '../../base/crypto/gcm.ts';
@@ -22,6 +26,7 @@ export interface Proposal {
   readonly epoch: number;
 }
 
+/** A decrypted state, with the encrypted blob that it came from. */
 interface Loaded {
   readonly state: DomainState;
   readonly blob: Buffer;
@@ -30,7 +35,7 @@ interface Loaded {
 const MAX_ID = 0xffff_ffff;
 
 /**
- * Changes the domain state in two steps. A `propose` method only returns a new sealed state. After the API
+ * Changes the domain state in two steps. A `propose` method only returns a new encrypted state. After the API
  * process has stored it, `examine` and `apply` make it current, so that no token depends on a state that
  * could be lost.
  */
@@ -117,7 +122,10 @@ export class Domain {
     return { ...seal(this.#needRoot(), next), domainKeyId: next.current.id };
   }
 
-  /** Proposes new domain, row and session keys for a generation of the seal. No session key is kept. */
+  /**
+   * Proposes new domain, row and session keys for a rotation of the seal. `sealGeneration` numbers the new
+   * seal. No earlier session key is kept.
+   */
   proposeSealRotation(sealGeneration: number): Proposal {
     if (this.#formerRoot === undefined || this.state.formerRowKey !== undefined)
       throw new EngineError('refused', 'no rotation of the seal is due');
@@ -137,7 +145,7 @@ export class Domain {
     return seal(this.#needRoot(), { ...next, ...keys, sealGeneration });
   }
 
-  /** Proposes a state without the former row key. */
+  /** Proposes a state without the row key that the last rotation of the seal replaced. */
   proposeRowKeyRetirement(): Proposal {
     const { formerRowKey: _, ...state } = this.state;
     return seal(this.#needRoot(), { ...state, epoch: state.epoch + 1 });
@@ -169,7 +177,10 @@ export class Domain {
     return seal(this.#needRoot(), { ...state, epoch, sessionKeys: [newSessionKey(epoch)] });
   }
 
-  /** Proposes a state with a higher serial number of the custodians' rules. */
+  /**
+   * Proposes a state with a higher serial number of the rules for multi-party approval, so that older rules
+   * are refused.
+   */
   proposeRulesSerial(rulesSerial: number): Proposal {
     const { state } = this;
     if (rulesSerial <= (state.rulesSerial ?? 0))

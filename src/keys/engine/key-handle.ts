@@ -2,7 +2,7 @@
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { randomBytes } from '../../base/crypto/random.ts';
 
-/** The size in bytes of a domain, row, session or root key. */
+/** The size in bytes of the root key, and of each of the server's internal keys (domain-state.ts). */
 export const KEY_SIZE = 32;
 
 /** Copies raw bytes into a KeyObject and erases them. */

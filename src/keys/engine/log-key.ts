@@ -1,6 +1,6 @@
 /**
- * Signs the audit log's checkpoints, and other statements of the server, with the log's Ed25519 key
- * (docs/internals/formats/log-tree.md, "The log's key").
+ * Signs the audit log's checkpoints (the size and root hash of its Merkle tree), and other statements of the
+ * server, with the log's Ed25519 key (docs/internals/formats/log-tree.md, "The log's key").
  */
 import { createPrivateKey, createPublicKey, hkdfSync, type KeyObject, sign } from 'node:crypto';
 import {
@@ -17,8 +17,8 @@ import { EngineError } from './protocol/messages.ts';
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 
 /**
- * Derives the log's key from the material id key, which no rotation replaces. HKDF's extract step separates
- * the seed from the material ids, which tenants can see.
+ * Derives the log's key from the HMAC key that computes the ids of key material, because no rotation replaces
+ * that key. HKDF's extract step separates the seed from the material ids, which tenants can see.
  */
 export function deriveLogKey(materialIdKey: KeyObject): KeyObject {
   const seed = Buffer.from(hkdfSync('sha256', materialIdKey, 'lockholm/log-key/1', '', 32));

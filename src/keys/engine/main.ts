@@ -3,9 +3,9 @@
  *
  * Usage: `main.ts <fast|slow> [file descriptor of the root keys] [--record-uses]`
  *
- * The supervisor starts one engine for each lane (protocol/ipc.ts), in the sandbox of
- * base/processes/sandbox.ts. All code is loaded by the time this file runs, so the engine then drops all file
- * system access.
+ * The supervisor starts one engine for each lane (`fast` for symmetric cryptography, `slow` for the rest), in
+ * the sandbox of base/processes/sandbox.ts. All code is loaded by the time this file runs, so the engine then
+ * drops all file system access.
  */
 import { closeSync } from 'node:fs';
 import type { Socket } from 'node:net';
@@ -34,16 +34,18 @@ import { EngineError } from './protocol/messages.ts';
 import { UseRecorder, withRecord } from './use-recorder.ts';
 
 /**
- * The size of the slow lane's token cache. A parsed key pair takes about ten times the memory of a symmetric
- * key.
+ * How many decrypted keys the slow lane caches. A parsed key pair takes about ten times the memory of a
+ * symmetric key.
  */
 const KEY_PAIRS_KEPT = 5000;
+/** How often the counted key uses are sent to the supervisor, with `--record-uses`. */
 const FLUSH_MS = 5000;
 
 const log = createLog('engine');
 const [, , laneName, sealDescriptor] = process.argv.filter((word) => word !== RECORD_USES);
 const lane = lanes.find((name) => name === laneName);
 if (lane === undefined) throw new Error('an engine is started as `fast` or `slow`');
+/** The records of key uses that the supervisor has not confirmed yet. */
 const storing = new PendingCalls<void>();
 const storeUses: StoreUses = (entries) =>
   storing.start((id) => sendToSupervisor({ type: 'uses', id, entries }));
@@ -56,7 +58,8 @@ function startLane(name: Lane, seal: string | undefined): void {
   const domain = new Domain((state) => opened.keepOnly(state));
   let peer: PeerConnection | undefined;
 
-  // If the peer was replaced meanwhile, push again: the new peer has received only the previous state.
+  // Sends a new domain state (the server's internal keys) to the other engine, the peer. If the peer was
+  // replaced meanwhile, it sends the state again, because the new peer has received only the previous state.
   const push = async (blob: Buffer): Promise<void> => {
     for (let asked: PeerConnection | undefined; asked !== peer; ) {
       asked = peer;

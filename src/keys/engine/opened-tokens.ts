@@ -1,7 +1,7 @@
 /**
  * Caches decrypted tokens, to keep their decryption off the hot path. A token is a stored, encrypted secret
- * (tokens.ts). Entries are keyed by the token's nonce, but a hit requires the whole token and its binding to
- * match, so the cache accepts nothing that decryption would refuse.
+ * (tokens.ts). Entries are keyed by the token's nonce, but a hit requires the whole token and its binding
+ * (its owner and purpose) to match, so the cache accepts nothing that decryption would refuse.
  */
 import type { KeyObject } from 'node:crypto';
 import { LruCache, MIB } from '../../base/lru-cache.ts';
@@ -19,10 +19,14 @@ export interface OpenedToken {
   readonly secret: KeyObject;
 }
 
-/** Opens a token under the current domain state. Throws `wrong-token`, `unknown-domain-key` or `sealed`. */
+/**
+ * Decrypts a token with the server's current internal keys. Throws `wrong-token`, `unknown-domain-key` or
+ * `sealed`.
+ */
 export type OpenToken = (bound: { readonly token: Uint8Array; readonly binding: Uint8Array }) => OpenedToken;
 
 const CAPACITY = 50_000;
+/** The offset of the nonce in a token, in bytes. */
 const NONCE_START = 6;
 const NONCE_END = 18;
 
@@ -73,7 +77,7 @@ export class OpenedTokens {
     this.#cache.clear();
   }
 
-  /** Evicts the tokens whose domain key is no longer in the state. */
+  /** Evicts the tokens that are encrypted under a key that `state` no longer has. */
   keepOnly(state: DomainState): void {
     this.#cache.deleteWhere(({ token }) => !state.keys.has(domainKeyOf(token)));
   }

@@ -1,6 +1,9 @@
 /**
  * The connection between the two engine processes, over which each can unseal the other after a restart.
  * protocol/peer.ts defines the messages.
+ *
+ * To unseal an engine is to give it the root key and the *domain state*, which has the server's other
+ * internal keys.
  */
 import type { Socket } from 'node:net';
 import { type FieldType, FrameError, type Reader } from '../../base/wire/codec.ts';
@@ -107,7 +110,7 @@ export class PeerConnection {
     this.#takeState(blob);
   }
 
-  /** Applies the other engine's state, unless this engine has a later one. */
+  /** Applies the other engine's state, unless this engine has a later state. */
   #takeState(blob: Uint8Array): void {
     if (blob.length === 0) return;
     try {

@@ -2,11 +2,13 @@
  * Computes and verifies the MACs of database rows, so that changes made directly in the database are detected
  * (docs/internals/formats/row-mac.md).
  *
- * A MAC is the u8 format version 1, followed by an HMAC-SHA-256 under the row key. The HMAC's input is that
- * version byte, u32 length and table, u32 length and id, u64 row version, and u32 length and content.
+ * A MAC is the u8 format version 1, followed by an HMAC-SHA-256 under the row key, one of the server's
+ * internal keys. The HMAC's input is that version byte, u32 length and table, u32 length and id, u64 row
+ * version, and u32 length and content.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 
+/** The parts of a database row that its MAC covers. */
 export interface RowFacts {
   readonly table: string;
   readonly id: string;
@@ -33,8 +35,8 @@ export function rowMac(rowKey: KeyObject, row: RowFacts): Buffer {
 }
 
 /**
- * Derives the key of one writer of the audit log. The HMAC's input begins with 0, so the key is not the MAC
- * of any row.
+ * Derives the key with which the writer `name` authenticates the events that it appends to the audit log. The
+ * HMAC's input begins with 0, so the key is not the MAC of any row.
  */
 export const writerKey = (rowKey: KeyObject, name: string): Buffer =>
   createHmac('sha256', rowKey).update(`\0log/writer/${name}`).digest();

@@ -1,7 +1,8 @@
 /**
  * Encrypts and decrypts tokens. A token is the form in which the server stores a secret, such as the material
- * of a KMS key. It is encrypted under a domain key (domain-state.ts), and authenticated together with its
- * binding, which states the secret's owner and purpose (docs/internals/formats/token.md):
+ * of a KMS key. It is encrypted under a domain key (one of the server's internal keys, see domain-state.ts),
+ * and authenticated together with its binding, which states the secret's owner and purpose
+ * (docs/internals/formats/token.md):
  *
  *   u8  format version 1
  *   u8  kind (index into tokenKinds, from 1)
@@ -76,7 +77,7 @@ export function readBinding(encoded: Uint8Array): Binding {
   }
 }
 
-/** The header has a fixed size, so the concatenation is unambiguous. */
+/** Returns header || binding. The header has a fixed size, so the concatenation is unambiguous. */
 function associatedData(token: Buffer, binding: Uint8Array): Buffer {
   const out = Buffer.allocUnsafe(HEADER_SIZE + binding.length);
   token.copy(out, 0, 0, HEADER_SIZE);

@@ -4,7 +4,7 @@
  *
  * The engine replies to a request only once its use is on disk. The key host does not trust the server, so
  * nothing in a request decides whether it is recorded, and the key's name comes from the authenticated
- * binding of its token.
+ * binding (owner and purpose) of its token (its stored, encrypted material).
  *
  * Each signature waits for its own entry. Other uses are too frequent for that, so only the first use of a
  * key in each minute waits. The rest are counted in memory, and added to that minute's total later.
@@ -201,7 +201,7 @@ function rulesFor(
     importMaterial: created,
     createS3Root: created,
 
-    // These use no key: they refuse its token, or do not open it.
+    // These messages use no KMS key: they refuse a KMS key's token, or do not decrypt it.
     forget: 'not recorded',
     signingKey: 'not recorded',
     verifySignatureV2: 'not recorded',

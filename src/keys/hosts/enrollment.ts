@@ -30,6 +30,9 @@ const CHECK_IDENTITY = `${PREFIX}check`;
  * first.
  */
 const CODE_IDENTITY = /^lockholm-admission\/([0-9a-f]{32})$/;
+/**
+ * The content of a code's file: the temporary TLS key in hexadecimal, and its expiry in Unix milliseconds.
+ */
 const CODE_FILE = /^([0-9a-f]{64}) ([0-9]{1,16})\n$/;
 const LIFETIME_MS = 3_600_000;
 
@@ -129,6 +132,7 @@ export class Enrollments {
     return isSpent;
   }
 
+  /** Durably removes a code's file. Returns false if the code is already used, or cannot be removed. */
   #spend(identity: string): boolean {
     const file = this.#fileOf(identity);
     if (file === undefined) return false;

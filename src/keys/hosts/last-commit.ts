@@ -23,7 +23,10 @@ export interface Commits {
   lacks(line: string, address: string): Promise<boolean>;
 }
 
-/** The id of the row in the table `setting` that records that the database lacked a host's commit. */
+/**
+ * Returns the id of a row in the database table `setting`. That row records that the database lacked the
+ * host's last commit.
+ */
 export const hostAheadRow = (host: string): string => `host-ahead/${host}`;
 
 /** The prefix of the PSK identity for exchanging commits. The server's identity follows it. */

@@ -52,7 +52,9 @@ export const isServerIdentity = (identity: string): boolean =>
 
 const KEY_BYTES = 32;
 const LINE = /^lockholm-([a-z]+-host)-key-v1 ([0-9a-f]{64})\n$/;
+/** A further line of a key file: a previously configured `HOST:PORT`, and its key. */
 const EARLIER_LINE = /^(\S+:\d+) ([0-9a-f]{64})\n$/;
+/** The permission bits of the group and of other users. */
 const OTHERS = 0o077;
 
 /** Formats a key as a line of a key file. A host's own key file has only this line. */
@@ -66,8 +68,9 @@ export function parseKeyLine(line: string, { command }: HostKind): Buffer | unde
 }
 
 /**
- * The content of a key file. A server keeps using its volume host until custodians approve another address,
- * so the file also has the keys for previously configured addresses.
+ * The content of a key file. With multi-party approval, a server keeps using its volume host until the
+ * approvers (custodians) accept a new address, so the file also has the keys for previously configured
+ * addresses.
  */
 export interface KeyFile {
   readonly key: Buffer;
@@ -104,8 +107,8 @@ export const createPresharedKey = (path: string, kind = HSM_HOST): Promise<void>
   replaceFileDurably(path, keyLine(randomBytes(KEY_BYTES), kind), 0o600);
 
 /**
- * Returns the key, or the one that the file keeps for `address`. Rejects, with advice for the operator, if
- * the file is unreadable, damaged or not private.
+ * Returns the key, or the earlier key that the file keeps for `address`, if it has one. Rejects, with advice
+ * for the operator, if the file is unreadable, damaged or not private.
  */
 export async function readPresharedKey(path: string, kind = HSM_HOST, address = ''): Promise<Buffer> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(

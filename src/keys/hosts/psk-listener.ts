@@ -19,11 +19,14 @@ const REPORT_MS = 60_000;
 
 export interface PskListenerOptions {
   readonly kind: HostKind;
-  /** Whether a client may connect from this address. Others are closed before TLS. Default: all may. */
+  /**
+   * Whether a client may connect from this address. Others are closed before TLS. By default, every address
+   * may connect.
+   */
   readonly admits?: (address: string) => boolean;
   /** Like `admits`, but called after the handshake, when the identity is authenticated. */
   readonly admitsIdentity?: (address: string, identity: string) => boolean;
-  /** Handles the identities of one-time codes, which never reach `keyOf` and `accept`. */
+  /** Handles the PSK identities of one-time enrollment codes, which never reach `keyOf` and `accept`. */
   readonly admissions?: Enrollments | undefined;
   /** Returns the key of a PSK identity, or null to refuse it. */
   keyOf(identity: string): Buffer | null;

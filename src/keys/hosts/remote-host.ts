@@ -25,7 +25,7 @@ export interface RemoteHostOptions {
   readonly peerAddress?: HsmAddress | undefined;
   /** Returns the pre-shared key. Called for every attempt. */
   readKey(): Promise<Buffer>;
-  /** The name under which `Commits` remembers the host. Default: its address. */
+  /** The host's name in the record of missing database commits (last-commit.ts). Default: its address. */
   readonly name?: string;
   /**
    * If set, tenants see this text instead of the network error, which then appears only in the server log.
@@ -34,6 +34,7 @@ export interface RemoteHostOptions {
   warn(event: string, facts: Readonly<Record<string, unknown>>): void;
 }
 
+/** How often a connected node checks again that its database has the host's last commit. */
 const EXCHANGE_MS = 5_000;
 
 /** The host has seen a commit that this server's database lacks. */
@@ -59,9 +60,9 @@ export class RemoteHost {
   }
 
   /**
-   * Connects `host` after a backoff delay, and retries until that succeeds. `identity` is the result of
-   * `serverIdentity`. A node of a high-availability cluster also passes `commits` (last-commit.ts). Never
-   * throws.
+   * Connects `host` after a backoff delay, and retries until that succeeds. `identity` is the server's PSK
+   * identity. A node of a high-availability cluster also passes `commits`, and then connects only if its
+   * database has the last commit that the host has seen (last-commit.ts). Never throws.
    */
   dial(host: Client, identity: string, commits?: Commits): void {
     const wait = this.#backoff.next(performance.now() - this.#triedAt);

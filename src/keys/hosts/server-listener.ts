@@ -22,9 +22,12 @@ export interface ServerListenerOptions {
   readonly key: Buffer;
   /** The identity of the only server to accept. Default: the first that connects. */
   readonly owner?: string | undefined;
-  /** The addresses and networks from which servers may connect. Other hosts are exempt. Default: all. */
+  /**
+   * The addresses and networks from which servers may connect. Other hosts are exempt. By default, every
+   * address is allowed.
+   */
   readonly allow?: readonly string[] | null;
-  /** The data folder with the host's one-time codes. Default: it accepts no code. */
+  /** The data folder with the host's one-time enrollment codes. By default, the listener accepts no code. */
   readonly codesIn?: string | undefined;
   readonly lastCommit?: LastCommit;
   readonly log: Log;
@@ -33,7 +36,7 @@ export interface ServerListenerOptions {
    * `join`.
    */
   readonly requestPair: (serverIdentity: string) => void;
-  /** Resolves with a socket that leads to the HSM, or with undefined if there is none. */
+  /** Resolves with a socket that leads to the HSM, or with undefined if the HSM cannot be reached. */
   readonly connectPeer?: (hsmId: string, from: string) => Promise<Socket | undefined>;
 }
 

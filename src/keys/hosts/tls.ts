@@ -94,6 +94,7 @@ const reasonsFor = ({ noun }: HostKind): Readonly<Record<string, string>> => ({
   ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL:
     'it runs a version of Lockholm that is not compatible with this one',
 });
+/** Replaces a TLS error with a description of its likely cause. */
 const explained = (error: NodeJS.ErrnoException, kind: HostKind): Error =>
   new Error(reasonsFor(kind)[error.code ?? ''] ?? error.code ?? error.message, { cause: error });
 

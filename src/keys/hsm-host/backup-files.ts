@@ -20,8 +20,12 @@ export interface MadeBackup {
   readonly blob: Buffer;
   readonly size: number;
   readonly sha256: Buffer;
+  /** The number of keys in the backup. */
   readonly keys: number;
-  /** Whether the host secret can decrypt the backup, so that a restore needs no unlock code. */
+  /**
+   * Whether the host secret (a key derived from the server's seal) can decrypt the backup. A restore then
+   * does not need the cluster's unlock code, which people hold.
+   */
   readonly hostOpens: boolean;
 }
 
@@ -60,7 +64,7 @@ export class BackupFiles {
   async #fetch(link: HostLink): Promise<MadeBackup> {
     const before = await hostCanOpen(link);
     const { size, sha256, keys } = await link.call('backup', {});
-    // The mode may have changed while the backup was made.
+    // The unlock mode (manual or automatic) may have changed while the backup was made.
     const hostOpens = (await hostCanOpen(link)) || before;
     const expected = Buffer.from(sha256);
     const parts: Buffer[] = [];
@@ -119,7 +123,10 @@ export class BackupFiles {
   }
 }
 
-/** Whether the host secret can currently decrypt the HSM's store and backups. */
+/**
+ * Whether the host secret can currently decrypt the HSM's files and backups. It can unless the cluster is
+ * activated and uses manual unlock (`attended`).
+ */
 async function hostCanOpen(link: HostLink): Promise<boolean> {
   const { activated, mode } = await link.call('describe', {});
   return !activated || modes[mode] !== 'attended';

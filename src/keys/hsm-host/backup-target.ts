@@ -9,6 +9,10 @@ import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-f
 export const backupTargets = ['none', 'recovery-key', 'server', 'folder'] as const;
 export type BackupTargetKind = (typeof backupTargets)[number];
 
+/**
+ * `server` sends images to the server's backup, `recovery-key` first encrypts them to the age public key
+ * `recipient`, and `folder` writes them to a folder of the host.
+ */
 export type BackupTarget =
   | { readonly kind: 'none' | 'server' }
   | { readonly kind: 'recovery-key'; readonly recipient: string }
@@ -29,11 +33,12 @@ export async function readBackupTarget(data: string): Promise<BackupTarget> {
   return folder === undefined ? { kind: 'server' } : { kind: 'folder', folder };
 }
 
-/** Durably records the target for later starts. */
+/** Durably records the target, for later starts of the host. */
 export async function writeBackupTarget(data: string, target: BackupTarget): Promise<void> {
   if (target.kind !== 'none') await replaceFileDurably(pathOf(data), `${PREFIX} ${wordsOf(target)}\n`, 0o600);
 }
 
+/** Formats a target as it appears in the file. */
 function wordsOf(target: BackupTarget): string {
   if (target.kind === 'recovery-key') return `recovery-key ${target.recipient}`;
   return target.kind === 'folder' ? `folder ${target.folder}` : target.kind;

@@ -28,11 +28,14 @@ export interface HostClientOptions {
   /** The only account that may use this host. */
   readonly account?: string | undefined;
   /**
-   * Set if a tenant added the machine. `id` replaces the id that the host states, and its HSMs get the ports
-   * after `port`.
+   * Set if a tenant added the machine. `id` replaces the machine id that the host reports, and the host's
+   * HSMs get the ports after `port`.
    */
   readonly added?: { readonly id: string; readonly port: number };
-  /** Returns how a peer on another host connects to one of this host's HSMs. See `RemoteHost.route`. */
+  /**
+   * Returns how a peer on another host connects to one of this host's HSMs. The result is an address and a
+   * pre-shared key.
+   */
   readonly route?: (hsmId: string, from: string) => PeerRoute | undefined;
 }
 
@@ -65,14 +68,17 @@ export class HostClient {
   problem: string | undefined;
   /** Whether the address of the remote host turned out to be an address of this machine. */
   isAtOwnAddress = false;
-  /** Where the connected host sends images. `recipient` is the public half of its recovery key, or empty. */
+  /**
+   * Where the connected host sends its disaster-recovery backups. `recipient` is the public key to which it
+   * encrypts them, or empty.
+   */
   backupTarget: { readonly kind: BackupTargetKind; readonly recipient: string } = NO_TARGET;
   /** The ids of machines that were marked as lost. Such a host is only asked to identify itself. */
   givenUp: ReadonlySet<string> = new Set();
   readonly #statuses = new Map<string, HsmStatus>();
   /**
-   * A host on another machine is not trusted, so its reports about HSMs that were not placed there are
-   * ignored.
+   * The ids of the HSMs that were placed on this host. A remote host is not trusted, so its reports about
+   * other HSMs are ignored.
    */
   readonly #followed = new Set<string>();
   #machineId: string | undefined;
@@ -107,7 +113,10 @@ export class HostClient {
     this.#events = events;
   }
 
-  /** Allows connections. Another machine is connected at once, because creating an HSM requires its id. */
+  /**
+   * Allows connections. A host on another machine is connected at once, because creating an HSM requires its
+   * id.
+   */
   open(serverIdentity: string, commits?: Commits): void {
     this.#commits = commits;
     this.#identity = serverIdentity;
@@ -178,9 +187,10 @@ export class HostClient {
   /**
    * Sends one of `leaderMessages`, with fencing against a former leader.
    *
-   * The host accepts such requests only from the connection that made the latest claim. This node makes its
-   * claim first, and then confirms that its leadership term is still valid. Any later leader therefore claims
-   * after this node, and from then on the host refuses this request, however long it was delayed.
+   * The host accepts such requests only from the connection that made the latest claim. A claim is a message
+   * that declares its sender the leader. This node makes its claim first, and then confirms that its term
+   * (its period as leader) is still valid. Any later leader therefore claims after this node, and from then
+   * on the host refuses this request, however long it was delayed.
    */
   async callAsLeader<N extends HostMessageName>(
     term: Term,
@@ -213,7 +223,7 @@ export class HostClient {
     return made;
   }
 
-  /** Accepts the host's reports about an HSM from now on, and requests one if there is none yet. */
+  /** Accepts the host's reports about an HSM from now on, and requests a report if none has arrived yet. */
   follow(hsmId: string): void {
     this.#followed.add(hsmId);
     if (!this.#statuses.has(hsmId)) this.#link?.call('report', { hsmId }).catch(() => undefined);

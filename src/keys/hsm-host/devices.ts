@@ -17,6 +17,7 @@ export interface Device extends TokenSettings {
   readonly account: string;
 }
 
+/** The settings that an entry of the file may have. */
 const KEYS = ['module', 'token', 'account', 'parameters', 'environment', 'generates-iv'];
 
 const isMap = (value: unknown): value is Readonly<Record<string, unknown>> =>
@@ -37,15 +38,16 @@ export function readDevices(path: string): readonly Device[] {
   return devices;
 }
 
+/** Returns a text that is equal for entries that name the same PKCS #11 token. */
 const tokenOf = ({ module, token, parameters, environment = {} }: Device): string =>
   JSON.stringify([module, token, parameters, Object.entries(environment).sort()]);
 
 /**
  * Returns a hash that identifies an entry of the file.
  *
- * If custodians must approve configuration changes, the API process keeps using the approved entries when the
- * file changes. It sends the host only their digests. The API process can thus stop the host from loading an
- * unapproved module, but can never choose a module itself.
+ * If configuration changes need multi-party approval, the API process keeps using the approved entries when
+ * the file changes. It sends the host only their digests. The API process can thus stop the host from loading
+ * an unapproved module, but can never choose a module itself.
  */
 export const deviceDigest = (device: Device): string =>
   hash('sha256', `${tokenOf(device)} ${device.generatesIv === true}`);

@@ -1,7 +1,9 @@
 /**
  * Locates, opens and erases the files of HSMs (docs/internals/formats/hsm-store.md). The host opens them,
- * because an HSM's sandbox can neither open nor sync a file. Stores and rollback marks are in the folder
- * `home` (see home.ts). Backups are in the data folder, from which the API process copies them.
+ * because an HSM's sandbox can neither open nor sync a file. An HSM's *store* is the set of files with its
+ * users and keys. Its *rollback mark* records its latest state, so that outdated files are detected. Both are
+ * in the folder `home`, which is separate from the data folder if possible (home.ts). Backups are in the data
+ * folder, from which the API process copies them.
  */
 import {
   closeSync,
@@ -39,8 +41,11 @@ export const hsmFolders = (home: string) => [
   { id: 'hsm-marks', folder: hsmMarksPath(home) },
 ];
 
+/** An HSM's files: the log of its changes, two slots for its header, and its audit log. */
 const names = ['log', 'slot-a', 'slot-b', 'audit'] as const;
-/** File descriptors, in the order of keys/hsm/protocol/ipc.ts, `descriptors`. */
+/**
+ * File descriptors, in the order in which the HSM expects them (`descriptors` in keys/hsm/protocol/ipc.ts).
+ */
 export type HsmFiles = readonly [log: number, slotA: number, slotB: number, audit: number];
 
 const FLAGS = constants.O_RDWR | constants.O_CREAT | constants.O_DSYNC | constants.O_NOFOLLOW;

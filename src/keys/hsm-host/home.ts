@@ -1,7 +1,8 @@
 /**
- * Locates the *home* of the server's own HSMs: the folder with their stores and rollback marks. The API
- * process must not have access to these files, and its sandbox cannot hide a part of the data folder. So the
- * home is outside the data folder where possible (docs/internals/decisions/confinement.md).
+ * Locates the *home* of the server's own HSMs: the folder with their stores (the files of their users and
+ * keys) and rollback marks (the records that detect outdated stores). The API process must not have access to
+ * these files, and its sandbox cannot hide a part of the data folder. So the home is outside the data folder
+ * where possible (docs/internals/decisions/confinement.md).
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,6 +21,7 @@ const besideData = (data: string): string => `${data}-hsm-files`;
  * Returns the configured home. A node of a high-availability cluster runs no HSMs, and gets the data folder.
  */
 export const desiredHsmHome = ({ data, hsmFiles, store }: Places): string =>
+  // `store` names the PostgreSQL database of a cluster, and is null on a single server.
   store === null ? (hsmFiles ?? besideData(data)) : data;
 
 /**
@@ -46,8 +48,8 @@ function isHome(folder: string): boolean {
 }
 
 /**
- * Returns the path of a file in the home, which the sandbox uses to exclude the home and to test that access
- * is denied. The list is empty if the home is the data folder.
+ * Returns the path of a file in the home, which the API process's sandbox uses to exclude the home and to
+ * test that access is denied. The list is empty if the home is the data folder.
  */
 export function hsmHomeProbes(places: Places): readonly string[] {
   const home = findHsmHome(places);

@@ -22,7 +22,7 @@ import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 
 export interface HostProcessOptions {
   readonly data: string;
-  /** The folder of the HSMs' stores and rollback marks. Default: `data`. */
+  /** The folder of the HSMs' own files. Default: `data`. */
   readonly home?: string | undefined;
   /**
    * Returns the host secret of a family (a cluster and the clusters restored from its backups). The buffer is
@@ -30,9 +30,9 @@ export interface HostProcessOptions {
    */
   hostSecret(family: string): Buffer | Promise<Buffer>;
   readonly machine?: OwnMachine;
-  /** The only devices whose modules the host loads. */
+  /** The only hardware HSMs whose PKCS #11 modules the host loads. */
   readonly devices?: readonly Device[] | undefined;
-  /** Takes the server's end of each new pair, which is paused. */
+  /** Takes the server's end of each new socket pair, which is paused. */
   onPair(socket: Socket): void;
   /** Called if the host cannot run. The server must then stop. */
   onFatal(message: string): void;
@@ -125,6 +125,7 @@ export class HostProcess {
     void this.#pair();
   }
 
+  /** Handles the host's exit, and returns whether to restart it. */
   #ended(code: number | null): boolean {
     this.#ready = false;
     this.#liveness.stop();

@@ -5,6 +5,11 @@
  * Instead, the server states which HSMs should run. Whenever the status of one changes, the host reports it
  * to every node, and does what its cluster still needs: it connects the members, restores a backup, or
  * updates the member list. Messages that are reserved for the leader are refused from any other node.
+ *
+ * A *node* is a node of the server, and a *member* is an HSM of a CloudHSM cluster. The host keeps a
+ * *rollback mark* for each HSM, which records how many changes the HSM has made and how many of them are in a
+ * backup. A *broker* is the process through which HSMs use a hardware HSM, and an *image* is an HSM backup
+ * for disaster recovery.
  */
 
 import type { Socket } from 'node:net';
@@ -38,13 +43,16 @@ export interface OwnMachine {
 
 export interface HostOptions {
   readonly data: string;
-  /** The folder of the HSMs' stores and rollback marks. Default: `data`. */
+  /** The folder of the HSMs' own files and rollback marks. Default: `data`. */
   readonly home?: string | undefined;
   readonly machine?: OwnMachine;
-  /** The setting `devices`. Default: none. */
+  /** The hardware HSMs that the setting `devices` lists, if any. */
   readonly devices?: readonly Device[];
   readonly log: Log;
-  /** Requests the host secret. The answer arrives through `HostedHsm.start` or `HostedHsm.startFailed`. */
+  /**
+   * Requests the host secret, the key that an HSM needs to start, which is derived from the server's seal.
+   * The answer arrives through `HostedHsm.start` or `HostedHsm.startFailed`.
+   */
   requestSecret(hsmId: string, family: string): void;
 }
 
@@ -78,7 +86,7 @@ export class Host {
   readonly #removed = new Set<string>();
   /** The connections of the server's nodes. */
   readonly #nodes = new Set<HsmLink<typeof toApiProcess>>();
-  /** The connection that made the latest `claim`. */
+  /** The connection that last declared itself the leader, with the message `claim`. */
   #leader: HsmLink<typeof toApiProcess> | undefined;
   #areClientsPaused = false;
 
@@ -189,6 +197,7 @@ export class Host {
     for (const broker of this.#brokers.values()) broker.kill();
   }
 
+  /** Wraps a route so that it serves only the leader's connection. */
   #fenced(route: Route, link: () => HsmLink<typeof toApiProcess>): Route {
     const handle = (request: unknown): unknown => {
       if (this.#leader !== link()) throw new HsmError('not-allowed', 'another node of the server leads');
@@ -306,7 +315,10 @@ export class Host {
     this.#approvalPolls.set(clusterId, setTimeout(poll, APPROVAL_POLL_MS).unref());
   }
 
-  /** Restores the HSM's backup if needed, and updates its member list and replica flag. Never rejects. */
+  /**
+   * Restores the HSM's backup if needed, and updates its member list and its flag that says whether another
+   * copy of its keys exists. Never rejects.
+   */
   async #serve(hsm: HostedHsm, members: readonly HostedHsm[]): Promise<void> {
     try {
       await this.#restoreIfRequested(hsm);
@@ -329,8 +341,9 @@ export class Host {
   }
 
   /**
-   * Removes deleted members from the cluster. With automatic unlock it also approves those that join on this
-   * host. It never approves one on another host, because a hostile server could name an HSM of its own.
+   * Removes deleted members from the cluster. With automatic unlock it also approves the HSMs that join on
+   * this host. It never approves an HSM on another host, because a hostile server could name an HSM of its
+   * own.
    */
   async #updateMembers(hsm: HostedHsm, members: readonly HostedHsm[]): Promise<void> {
     const known = hsm.described;

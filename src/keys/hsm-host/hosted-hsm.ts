@@ -1,9 +1,9 @@
 /**
  * Supervises one HSM process. An HSM runs in a sandbox, so the host opens its files and its port for it.
  *
- * The host passes the open files and the host secret to a new process, and then each client's socket. It
- * checks the HSM's health every ten seconds, kills it if it hangs, and restarts it when it exits. Between
- * checks, the host reports the last status that it received.
+ * The host passes the open files and the host secret (a key derived from the server's seal) to a new process,
+ * and then each client's socket. It checks the HSM's health every ten seconds, kills it if it hangs, and
+ * restarts it when it exits. Between checks, the host reports the last status that it received.
  */
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -30,7 +30,7 @@ import { RemotePeers } from './remote-peers.ts';
 import type { RollbackMarks } from './rollback-marks.ts';
 
 export interface HostedHsmParts {
-  /** The folder of the HSMs' stores. */
+  /** The folder of the HSMs' files. */
   readonly home: string;
   readonly marks: RollbackMarks;
   readonly log: Log;
@@ -42,14 +42,20 @@ export interface HostedHsmParts {
   /** Called when the HSM's status has changed. */
   changed(hsm: HostedHsm): void;
   peerLost(hsmId: string, otherId: string): void;
-  /** Resolves with a socket to the broker of the HSM's cluster. Rejects with HsmError `device`. */
+  /**
+   * Resolves with a socket to the broker, the process through which the HSM's cluster uses a hardware HSM.
+   * Rejects with HsmError `device`.
+   */
   connectBroker(request: RunRequest): Promise<Socket>;
 }
 
 const MAIN = programFile('keys/hsm/main');
 const HEALTH_CHECK_MS = 10_000;
 const GRACE_MS = 2_000;
-/** An HSM reads its whole audit log when it starts: a million lines take some seconds. */
+/**
+ * The time limit for starting. An HSM reads its whole audit log when it starts: a million lines take some
+ * seconds.
+ */
 const START_MS = 600_000;
 
 type Description = HostReply<'describe'>;
@@ -128,7 +134,8 @@ export class HostedHsm {
       trustAnchor: known?.trustAnchor ?? '',
       certificate: known?.certificate ?? '',
       identity: known?.identity ?? Buffer.alloc(0),
-      // A locked HSM cannot report its number of changes, so fall back to the rollback mark.
+      // A locked HSM cannot report its number of changes, so fall back to the host's own record, the rollback
+      // mark.
       changes: Math.max(known?.changes ?? 0, changes),
       saved,
       members: known?.members ?? [],
@@ -188,7 +195,7 @@ export class HostedHsm {
   }
 
   /**
-   * Throws if the HSM once had a store and its files are missing, as after the server was restored from a
+   * Throws if the HSM has run before but its files are missing, as after the server was restored from a
    * backup.
    */
   #requireStore(): void {
@@ -260,7 +267,7 @@ export class HostedHsm {
 
   /**
    * Reports to the HSM whether another copy of its keys exists. By default, the HSM erases itself after
-   * tampering only if there is one.
+   * tampering only if such a copy exists.
    */
   async setHasReplica(hasReplica: boolean): Promise<void> {
     if (this.#hasReplica === hasReplica || this.#link === undefined) return;
@@ -269,8 +276,8 @@ export class HostedHsm {
   }
 
   /**
-   * Sends an HSM in state `behind` the current member list. Otherwise it would wait for ever for a member
-   * that was deleted, or whose host was lost, after the start.
+   * Sends an HSM in state `behind` (waiting for changes from other members) the current member list.
+   * Otherwise it would wait for ever for a member that was deleted, or whose host was lost, after the start.
    */
   async stopWaitingForLostMembers(): Promise<void> {
     if (this.state === 'behind') await this.link().call('recheckOthers', { others: this.#others() });

@@ -12,7 +12,7 @@ import type { HostClient, HostEvents, HostMessageName, HostReply, HostRequest } 
 import { type HsmStatus, leaderMessages } from './messages.ts';
 import { isOwnAddress } from './own-address.ts';
 
-/** The host on which an account's HSM or backup file is stored. */
+/** Identifies the host on which an account's HSM or backup file is stored. */
 export interface Location {
   readonly account: string;
   /** The id of the machine, or undefined for the server's own. */
@@ -29,6 +29,7 @@ export class HsmHosts {
   readonly givenUp = new Set<string>();
   #all: readonly HostClient[];
   readonly #locations = new Map<string, Location>();
+  /** This node's current period as leader, or undefined if another node leads. */
   #term: Term | undefined;
   #events: HostEvents | undefined;
   #opened: Parameters<HostClient['open']> | undefined;
@@ -49,8 +50,8 @@ export class HsmHosts {
   }
 
   /**
-   * Allows connections to the hosts; none is connected or started earlier. `serverIdentity` is the same on
-   * all nodes.
+   * Allows connections to the hosts; no host is connected or started before this call. `serverIdentity` is
+   * the same on all nodes.
    */
   open(serverIdentity: string, commits?: Commits): void {
     this.#opened = [serverIdentity, commits];
@@ -188,6 +189,7 @@ export class HsmHosts {
     });
   }
 
+  /** If this node is the leader, makes the host refuse changes from all other nodes. */
   #claim(host: HostClient): void {
     if (this.#term !== undefined) void host.claim(this.#term);
   }

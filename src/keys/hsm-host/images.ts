@@ -18,7 +18,10 @@ import type { HostReply, HostRequest } from './client.ts';
 import type { HostedHsm } from './hosted-hsm.ts';
 import { writeHsmFile } from './rollback-marks.ts';
 
-/** Handles the host's messages about images, according to its backup target. */
+/**
+ * Handles the host's messages about images, according to its backup target, the setting that says where
+ * images go.
+ */
 export class Images {
   readonly #target: BackupTarget;
   readonly #backups: BackupFiles;
@@ -26,7 +29,7 @@ export class Images {
   readonly #copies = new TaskQueue();
   /** The images that the server has not read to their end, by HSM id. */
   readonly #unread = new Map<string, Uint8Array>();
-  /** The backup that the server is sending. There is only one, which bounds the memory. */
+  /** The backup that the server is sending. Only one backup is received at a time, to limit memory use. */
   #incoming: { readonly backupId: string; readonly parts: Buffer[]; size: number } | undefined;
 
   constructor(target: BackupTarget, backups: BackupFiles) {
@@ -62,7 +65,7 @@ export class Images {
    *
    * The server chooses cluster ids, so it could overwrite a good backup by creating an empty cluster with the
    * same id. But it cannot give the new cluster the original's first certificate. So a file is replaced only
-   * by a backup with the same certificate. Any other is rejected with HsmError `refused`.
+   * by a backup with the same certificate. Any other backup is rejected with HsmError `refused`.
    */
   async copyToFolder(backup: Buffer): Promise<void> {
     if (this.#target.kind !== 'folder') return;

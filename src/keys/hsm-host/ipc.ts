@@ -7,7 +7,8 @@
  * Messages to the host.
  * - `front`: carries the host's end of a new connection to a node of the server.
  * - `peer`: carries a connection to the HSM `hsmId` from the HSM `from` on another host.
- * - `secret`: carries a socket that contains the host secret. Only the HSM may read from it.
+ * - `secret`: carries a socket that contains the host secret, a key that is derived from the server's seal.
+ *   Only the HSM may read from it.
  * - `no-secret`: the seal cannot be read.
  * - `ping`: answer with `pong`.
  * - `stop`: stop the HSMs, then exit with 0.
@@ -20,7 +21,10 @@ export type ToHsmHost =
   | { readonly type: 'ping' }
   | { readonly type: 'stop' };
 
-/** `ready`: the host accepts a pair. `secret-wanted`: requests the host secret of the family for the HSM. */
+/**
+ * Messages from the host. `ready` means that it accepts connections. `secret-wanted` requests an HSM's host
+ * secret, which depends on its `family` (a cluster and the clusters restored from its backups).
+ */
 export type FromHsmHost =
   | { readonly type: 'ready' }
   | { readonly type: 'pong' }

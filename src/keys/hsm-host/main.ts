@@ -20,6 +20,7 @@ process.on('message', (message: ToHsmHost, handle: unknown) => {
   // Undefined if the other end was closed before the socket was passed on.
   const socket = handle as Socket | undefined;
   switch (message.type) {
+    // A new connection from an API process.
     case 'front':
       if (socket !== undefined) host.attach(socket);
       return;
@@ -27,7 +28,7 @@ process.on('message', (message: ToHsmHost, handle: unknown) => {
       if (socket !== undefined) host.acceptPeer(message.hsmId, message.from, socket);
       return;
     case 'secret':
-      // Start the HSM at once: this process must not read from the socket.
+      // Start the HSM at once: the socket contains a secret for the HSM, which this process must not read.
       if (socket !== undefined) host.hsm(message.hsmId)?.start(socket);
       socket?.destroy();
       return;

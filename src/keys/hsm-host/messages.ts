@@ -2,6 +2,10 @@
  * Every message between a server and its HSM host, defined once for both (base/wire/link.ts). The host
  * manages files and processes, but the list of HSMs is in the server's database, so the server repeats its
  * `run` requests on each new connection. No message contains key material in plaintext.
+ *
+ * An HSM's *store* is the set of files with its users and keys. The *host secret* is a key that is derived
+ * from the server's seal, and is given to each HSM when it starts. An *image* is an HSM backup that the host
+ * makes for the server's backup, and the host's *target* says where images go.
  */
 
 import { diskReport } from '../../base/files/disk-gauge.ts';
@@ -42,12 +46,13 @@ const id = (kind: 'hsm' | 'cluster' | 'backup', orNone = false): Field<string> =
 const port = checked(u32, 'port', (value) => value >= 1 && value <= 65_535);
 const network = checked(text, 'network', isNetwork);
 
-// The server stores the following values, and a tenant's host may be hostile.
+// The following fields have size limits, because the server stores their values, and a tenant's host may be
+// hostile.
 /** Defines a field for `count` PEM blocks. The limit allows for line breaks that differ from the tenant's. */
 const pem = (count = 1) => checked(text, 'PEM', ({ length }) => length <= count * 2 * MAX_PEM_LENGTH);
 const sha256 = checked(bytes, 'SHA-256', ({ length }) => length === 32);
 
-/** A backup has at most 64 MiB, and age adds less than a thousandth. */
+/** A backup has at most 64 MiB, and encryption with age adds less than 0.1%. */
 const MAX_IMAGE = 65 * 1024 * 1024;
 const imageSize = checked(u32, 'size of an image', (value) => value <= MAX_IMAGE);
 const target = struct({
@@ -66,7 +71,8 @@ const backup = { backupId: id('backup') } as const;
  * - `saved`: the value of `changes` at its last backup.
  * - `unreached`: the HSMs on other hosts to which the last attempt to connect failed.
  * - `fileBytes`: the size of its files at the last health check.
- * - `quorum`: absent if the cluster has none, or if the HSM does not run.
+ * - `quorum`: the number of administrators who must approve sensitive actions. It is absent if the cluster
+ *   has no quorum, or if the HSM does not run.
  */
 const status = {
   ...hsm,
@@ -110,7 +116,7 @@ export const toHost = {
    * Starts the HSM, or updates the parameters of a running one.
    * - `bootstrap` and `mode` are indexes into `bootstraps` and `modes`. They apply only if the store is
    *   empty.
-   * - `family` selects the host secret.
+   * - `family` (a cluster and the clusters restored from its backups) selects the host secret.
    * - `members`: the HSMs of the cluster on this host, including this one.
    * - `peers`: the members on other hosts, with the number of changes that each has made, or 0 if that is
    *   unknown. In each pair of HSMs, the one with a `route` opens the connection.
@@ -121,7 +127,7 @@ export const toHost = {
    *   ones.
    * - `backupId`, for `restore` only: the backup to restore, which must have `clusterCertificate`.
    * - `device`: the hardware HSM that holds the cluster's keys, and the cluster's account. The host looks it
-   *   up in its own setting `devices`. `digest` is only for the server's own host: see `deviceDigest`.
+   *   up in its own setting `devices`. On the server's own host, that entry must also have the hash `digest`.
    * - `limit`: present if the account has a storage limit. While `isReached`, the HSM's files may grow only
    *   by a daily allowance. With `isShare`, the allowance also applies while the account's HSMs exceed the
    *   default share of this host's disk.
@@ -160,14 +166,18 @@ export const toHost = {
   backup: define(5, struct({ ...hsm, ...backup }), struct({ size: u32, sha256, keys: u32, hostOpens: flag })),
   /** Deletes a backup file. Succeeds if it was already deleted. */
   removeBackup: define(6, struct(backup), empty),
-  /** Forwarded to the HSM (keys/hsm/protocol/host-messages.ts). */
+  /**
+   * This request and the next two are forwarded to the HSM (keys/hsm/protocol/host-messages.ts). They list
+   * key exports, list keys that came from outside, and confirm that exports were recorded.
+   */
   exports: define(7, struct({ ...hsm, after: text }), exportList),
   unwrapped: define(8, struct({ ...hsm, after: text }), unwrappedList),
   exportsRecorded: define(14, struct({ ...hsm, ids: list(text) }), empty),
   /** Returns the machine id from the host's data folder; empty if the host runs on the server's machine. */
   identify: define(9, empty, struct({ machine: text })),
   /**
-   * Makes this connection the only one on which `leaderMessages` are accepted. See `HostClient.callAsLeader`.
+   * Makes this connection the only one on which `leaderMessages` are accepted. This locks out a former leader
+   * of the server's nodes.
    */
   claim: define(10, empty, empty),
   /** Requests a `status` message now, if the host runs the HSM. */
@@ -187,7 +197,7 @@ export const toHost = {
    */
   backupTarget: define(16, empty, target),
   /**
-   * Makes an image for the host's target, and keeps it for `readImage` in place of that HSM's last one.
+   * Makes an image for the host's target, and keeps it for `readImage` in place of that HSM's previous image.
    * `size` and `sha256` describe what the server gets. `not-allowed`: the host has no target.
    */
   makeImage: define(17, struct(hsm), struct({ size: imageSize, sha256, keys: u32, hostOpens: flag })),

@@ -7,7 +7,10 @@ import { makePair } from '../../base/processes/socket-pair.ts';
 import type { HsmState } from '../hsm/protocol/values.ts';
 import type { HostedHsm } from './hosted-hsm.ts';
 
-/** The states in which an HSM accepts connections of its members. */
+/**
+ * The states in which an HSM accepts connections from the other members. `behind` means that it still lacks
+ * some of their changes.
+ */
 const connecting: readonly (HsmState | undefined)[] = ['behind', 'active'];
 
 /** Both ends report a lost connection, so wait a moment and make one new pair for both reports. */

@@ -31,7 +31,10 @@ const greetings: Partial<Record<HsmState, number>> = { behind: MEMBER, active: M
 const GREETING_MS = 10_000;
 const BACKOFF = { firstMs: 200, capMs: 2_000, stableMs: 10_000 };
 
-/** Keeps a connection to each peer that has a route, and accepts connections from the others. */
+/**
+ * Keeps a connection to each peer for which the server has sent a route (an address and a key), and accepts
+ * connections from the other peers.
+ */
 export class RemotePeers {
   /** The peers whose host could not be reached at the last attempt. */
   readonly unreached = new Set<string>();

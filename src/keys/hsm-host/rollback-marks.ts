@@ -13,7 +13,7 @@ import { diskFull } from '../hsm/protocol/errors.ts';
 import { hsmMarksPath } from './files.ts';
 
 export interface StoredMark extends RollbackMark {
-  /** `changes` of the last backup that was made from this HSM. */
+  /** The number of changes that the HSM had made at its last backup. */
   readonly saved: number;
 }
 
@@ -81,7 +81,7 @@ const encode = ({ records, tag, changes, saved }: StoredMark): string =>
 
 /**
  * Writes a private file durably. Rejects with HsmError `full`, so that the HSM refuses the change that needs
- * it.
+ * the file.
  */
 export async function writeHsmFile(path: string, content: Uint8Array | string): Promise<void> {
   try {

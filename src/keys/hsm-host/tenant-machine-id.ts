@@ -2,8 +2,8 @@ import { hash } from 'node:crypto';
 import type { AccountId } from '../../base/ids.ts';
 
 /**
- * The prefix of the ids of machines that tenants add. It has an underscore, which a host's own id cannot
- * have.
+ * The prefix of the ids of machines that tenants add. It has an underscore, which cannot occur in the id that
+ * a host generates for itself.
  */
 export const TENANT_MACHINE_PREFIX = 'machine_';
 

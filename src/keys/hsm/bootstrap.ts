@@ -1,7 +1,12 @@
 /**
- * Sets up an HSM's encrypted store: for the first HSM of a cluster, for an HSM that joins one, or from a
- * backup. This file also rewrites the store when the cluster is initialized or activated, or when its
+ * Sets up an HSM's encrypted store: for the first HSM of a cluster, for an HSM that joins a cluster, or from
+ * a backup. This file also rewrites the store when the cluster is initialized or activated, or when its
  * credentials change.
+ *
+ * The *store* is the set of files with an HSM's users and keys, and the *vault* holds their content in
+ * memory. A `draft` changes only the vault, until `rewrite` saves everything under a new *storage key*. That
+ * key is wrapped for the tenant's *unlock code*, and sometimes for the *host secret*, a key that is derived
+ * from the server's seal. The *superblock* is the store's unencrypted header.
  */
 
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
@@ -26,11 +31,12 @@ import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 import { newUser } from './users/users.ts';
 
 type NewCluster = ValueOf<'cluster'>;
+/** The key and certificate that authenticate an HSM while it is locked. */
 type Locked = Pick<StoreMetadata, 'lockedKey' | 'lockedCertificate'>;
 
 /**
  * Returns a function that wraps a key for each credential that may open it: the valid unlock codes, and the
- * host secret if the cluster is unattended or not yet activated.
+ * host secret if the cluster uses automatic unlock (`unattended`) or is not yet activated.
  */
 export const wrapsFor =
   ({ unlockKey, formerUnlockKey, mode }: NewCluster, hostSecret: KeyObject) =>
@@ -47,6 +53,7 @@ function opensWith({ mode, unlockKey, formerUnlockKey }: NewCluster): Buffer {
   return createHash('sha256').update(facts.join('/')).digest();
 }
 
+/** Returns the metadata that the superblock stores for this cluster. */
 const factsFor = (ids: HsmIds, cluster: NewCluster, locked: Locked): Omit<StoreMetadata, 'wraps'> => ({
   ...ids,
   ...locked,
@@ -59,8 +66,8 @@ const factsFor = (ids: HsmIds, cluster: NewCluster, locked: Locked): Omit<StoreM
 });
 
 /**
- * Rewrites the store if the cluster's credentials, key or certificate have changed. A new tamper answer only
- * updates the superblock. Returns whether the HSM has new certificates.
+ * Rewrites the store if the cluster's credentials, key or certificate have changed. A new response to
+ * tampering (`tamperAnswer`) only updates the superblock. Returns whether the HSM has new certificates.
  */
 export function rewriteForNewCredentials(hsm: UnlockedHsm, hostSecret: KeyObject): boolean {
   const {
@@ -201,8 +208,8 @@ export async function activate(
  * Creates the store of a joining HSM from the objects that an existing member, `sponsor`, has sent. Throws
  * `refused` unless that cluster approved this HSM.
  *
- * `approvedKey` MUST NOT be written to the store, because the peer chose the credentials that open it
- * (members/approval.ts).
+ * `approvedKey` MUST NOT be written to the store, because the sponsor chose the credentials that open the
+ * store (members/approval.ts).
  */
 export function joinCluster(
   vault: Vault,
@@ -238,8 +245,8 @@ export function joinCluster(
  * objects are in the vault. Throws `refused` unless the backup contains an activated cluster.
  *
  * The server chooses the backup and can forge one, which calls for two precautions. The HSM gets a new
- * identity key, because another cluster may have approved its current one. And a cluster that is not
- * activated is refused, because a tenant would activate it as a new one, with the forger's users in it.
+ * identity key, because another cluster may have approved its current key. And a cluster that is not
+ * activated is refused, because a tenant would activate it as a new cluster, with the forger's users in it.
  */
 export function restoreFromBackup(
   vault: Vault,
@@ -283,6 +290,7 @@ function draftIdentity(vault: Vault, ids: CertificateSubject, cluster: NewCluste
   vault.draft('identity', 'identity', identityFor(ids, cluster, key));
 }
 
+/** Adds this HSM to the cluster's member list, as approved by `by`. */
 function admitSelf(hsm: UnlockedHsm, by: string): void {
   const { ids, vault } = hsm.parts;
   vault.draft('member', ids.hsmId, {

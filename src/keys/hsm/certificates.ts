@@ -44,7 +44,10 @@ import { HsmError } from './protocol/errors.ts';
 export interface CertificateSubject {
   readonly clusterId: string;
   readonly hsmId: string;
-  /** The subject's alternative name, in the first certificate after a join (members/approval.ts). */
+  /**
+   * A signed statement that passes a joining HSM's approval on to its new key (members/approval.ts). It
+   * becomes the subject alternative name of the first certificate after the join.
+   */
   readonly handover?: string;
 }
 
@@ -92,7 +95,10 @@ export function selfSigned(key: KeyObject, { clusterId, hsmId }: CertificateSubj
   });
 }
 
-/** Returns a certificate in PEM. It expires with the cluster's certificate, or with its `renewal`. */
+/**
+ * Returns an HSM's certificate in PEM, signed by the cluster's key. It expires with the cluster's
+ * certificate, or with its `renewal`.
+ */
 export function hsmCertificate(
   key: KeyObject,
   { clusterId, hsmId, handover }: CertificateSubject,
@@ -119,6 +125,7 @@ export function successorCertificate(
 /** Returns the fingerprint of a private key's public key. */
 export const keyFingerprint = (key: KeyObject): string => identityFingerprint(spkiOfKey(key));
 
+/** Issues a certificate under the cluster's key. Its validity period is that of the certificate `datesOf`. */
 function issueUnder(
   key: KeyObject,
   name: Name,

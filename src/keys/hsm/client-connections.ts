@@ -54,6 +54,7 @@ import { CodeProof } from './unlock/code-proof.ts';
 import type { Session } from './users/sessions.ts';
 import type { HsmCaller } from './users/users.ts';
 
+/** The messages that need no login. */
 const beforeLogin = [
   'info',
   'beginUnlock',
@@ -64,6 +65,7 @@ const beforeLogin = [
   'login',
   'logout',
 ] as const satisfies MessageName[];
+/** The messages that are allowed on a connection that was made while the HSM was locked. */
 const whileLocked: readonly (MessageName | undefined)[] = ['info', 'beginUnlock', 'finishUnlock'];
 type BeforeLogin = (typeof beforeLogin)[number];
 type AfterLogin = Exclude<MessageName, BeforeLogin>;
@@ -72,9 +74,12 @@ type Run = (request: unknown, session: Session) => unknown;
 const HANDSHAKE_MS = 10_000;
 /** The idle timeout of a connection that has not logged in. */
 const IDLE_MS = 15_000;
-/** The limit on unauthenticated connections, which do not count towards the 900 sessions. */
+/**
+ * The limit on unauthenticated connections, which do not count towards the limit of 900 logged-in sessions.
+ */
 const UNAUTHENTICATED = 256;
 const UNAUTHENTICATED_PER_SOURCE = 64;
+/** The time for sending pending replies before a halted HSM closes its connections. */
 const CLOSE_MS = 50;
 const byCode: ReadonlyMap<number, MessageName> = new Map(
   Object.entries(messages).map(([name, { code }]) => [code, name as MessageName]),
@@ -96,6 +101,7 @@ export class ClientConnections {
   readonly #scheduler = new Scheduler();
   readonly #rsa = new RsaGenerator(() => this.#scheduler.isKeyStoreBusy);
   #tls: { readonly use: TlsIdentity['use']; readonly context: SecureContext } | undefined;
+  /** The cached request handlers, and the unlocked HSM for which they were built. */
   #built: { readonly for: Hsm; readonly operations: Operations<AfterLogin> } | undefined;
   #isPaused = false;
 
@@ -189,6 +195,7 @@ export class ClientConnections {
       if (session === undefined) idle.refresh();
       this.#admit(byCode.get(code), use, session);
     };
+    // The handlers of the messages that need no login.
     const first: Pick<Handlers<typeof messages>, BeforeLogin> = {
       info: () => this.#info(session !== undefined),
       beginUnlock: () => ({ locked: lockedParts(machine.backups.received, machine.facts) }),
@@ -339,6 +346,7 @@ export class ClientConnections {
   ): Promise<unknown> {
     const { user } = session;
     try {
+      // Only operations that remove something are allowed on a full disk.
       if (!removals.includes(opcode)) this.#machine.unlocked.hsm.vault.store.requireSpace();
       return await run(request, session);
     } catch (error) {
@@ -373,7 +381,10 @@ export class ClientConnections {
   }
 }
 
-/** Imports a storage key and erases `raw`. Throws `refused` if its length is wrong. */
+/**
+ * Imports a storage key (the key that encrypts the HSM's files) and erases `raw`. Throws `refused` if its
+ * length is wrong.
+ */
 function storageKeyOf(raw: Uint8Array): KeyObject {
   if (raw.length !== AES_KEY_SIZE) throw new HsmError('refused', 'a storage key has 32 bytes');
   const key = createSecretKey(raw);

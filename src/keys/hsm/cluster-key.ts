@@ -19,6 +19,7 @@ import { HsmError } from './protocol/errors.ts';
 
 type ClusterIdentity = ValueOf<'cluster'>;
 
+/** Returns the certificates (PEM) of the keys that have replaced the cluster's first key, newest first. */
 const successionOf = ({ succession }: ClusterIdentity): string => succession?.certificates ?? '';
 
 /** Returns the certificate (PEM) of the cluster's present key, followed by those of its predecessors. */
@@ -41,7 +42,7 @@ export const certify = (
  */
 export const certificationOf = (cluster: ClusterIdentity): Certification => cluster.renewal ?? cluster;
 
-/** Whether a result of `certify` is from the cluster's present key and certificate. */
+/** Whether a result of `certify` was issued under the cluster's present key and certificate. */
 export function isCurrent(chain: string, cluster: ClusterIdentity): boolean {
   const [own = '', ...keys] = splitChain(chain);
   const renewal = own === '' ? undefined : renewalIn(parseCertificate(own));

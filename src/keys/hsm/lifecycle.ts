@@ -1,6 +1,9 @@
 /**
  * The states of an HSM (protocol/values.ts, `hsmStates`) and the data that it holds in each. Only states of
  * the kind `open` hold keys, so a transition to any other kind drops the keys from memory.
+ *
+ * The HSM's *store* is the set of its encrypted files, the *storage key* decrypts it, and the *superblock* is
+ * its unencrypted header. The *vault* holds the decrypted objects in memory.
  */
 import type { Socket } from 'node:net';
 import type { HostRequest, RollbackMark } from './client/host-link.ts';
@@ -61,12 +64,12 @@ interface Open {
 }
 
 export interface HostHooks {
-  /** Sends a rollback mark to the host. */
+  /** Sends the host a rollback mark, a record of the store's latest state that reveals outdated files. */
   mark(mark: RollbackMark): Promise<unknown>;
   changed(state: HsmState): void;
   /** Called when the status has changed, but not the state. */
   statusChanged?(): void;
-  /** Resolves with a socket to the broker of the cluster's device. */
+  /** Resolves with a socket to the broker, the process through which the cluster uses a hardware HSM. */
   connectBroker(): Promise<Socket>;
 }
 
@@ -114,11 +117,12 @@ export class Lifecycle {
   get start(): StartRequest | undefined {
     return this.#current.kind === 'unreadable' ? this.#current.start : this.parts?.start;
   }
+  /** The ids of this HSM and its cluster, which are empty before the start. */
   get place(): HsmIds {
     const { clusterId = '', hsmId = '' } = this.start ?? {};
     return { clusterId, hsmId };
   }
-  /** The superblock; undefined if there is none. */
+  /** The superblock, or undefined if the HSM has none yet or cannot read it. */
   get facts(): Superblock | undefined {
     return this.#current.kind === 'unreadable' ? this.#current.facts : this.parts?.store.facts;
   }

@@ -20,9 +20,11 @@ import { type HsmState, hsmStates } from './protocol/values.ts';
 import { HsmStateMachine } from './state-machine.ts';
 
 const log = createLog('hsm');
+/** How long to wait for a socket to the broker, the process through which the HSM uses a hardware HSM. */
 const BROKER_MS = 2_000;
 
 if (process.channel === undefined) throw new Error('only a host can start an HSM');
+// Ignore signals: the HSM ends when its host stops it or exits.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined);
 for (const permission of ['fs.read', 'fs.write'] as const) process.permission.drop(permission);
 run(log, readHostSecret());
@@ -31,7 +33,8 @@ function run(log: Log, hostSecret: KeyObject): void {
   let host: HsmLink<typeof toHost> | undefined;
   /** The callers that are waiting for a socket to the broker. The sockets are interchangeable. */
   const wantBroker = new Set<(socket: Socket) => void>();
-  // Fails if the host has ended; this process then ends too.
+  // Reports a state to the host. Errors are ignored: the call fails if the host has ended, and this process
+  // then ends too.
   const report = (state: HsmState): void =>
     void host?.call('changed', { state: hsmStates.indexOf(state) }).catch(() => undefined);
   const machine: HsmStateMachine = new HsmStateMachine({
@@ -129,6 +132,10 @@ function done(act: () => unknown): Record<string, never> | Promise<Record<string
   return result instanceof Promise ? result.then(() => ({})) : {};
 }
 
+/**
+ * Reads the host secret, a key derived from the server's seal, from its descriptor. Exits if it is
+ * incomplete.
+ */
 function readHostSecret(): KeyObject {
   const secret = Buffer.alloc(HOST_SECRET_SIZE);
   let size = 0;
@@ -148,6 +155,6 @@ function readHostSecret(): KeyObject {
 }
 
 function send(message: FromHsm): void {
-  // Fails when the host is gone, and then this process ends.
+  // Errors are ignored: sending fails when the host is gone, and then this process ends.
   process.send?.(message, undefined, undefined, () => undefined);
 }

@@ -1,6 +1,9 @@
 /**
  * Creates the services of an HSM that has just been unlocked (users, keys, quorum and others), and shuts them
  * down when it drops its keys.
+ *
+ * The *vault* holds the HSM's stored objects in memory. The *superblock* is the unencrypted header of its
+ * files.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -20,10 +23,13 @@ import { UnlockedHsm, type UnlockedHsmParts } from './unlocked-hsm.ts';
 import { Users } from './users/users.ts';
 
 export interface OpenParts extends Pick<UnlockedHsmParts, 'ids' | 'audit' | 'peers' | 'sessions'> {
-  /** Sends a rollback mark to the host. */
+  /** Sends the host a rollback mark, a record of the HSM's latest state that reveals outdated files. */
   readonly mark: (mark: RollbackMark) => Promise<unknown>;
   readonly device: DeviceHooks;
-  /** Called when the quorum in the HSM's status has changed. */
+  /**
+   * Called when the quorum (the number of administrators who must approve sensitive actions) in the HSM's
+   * status has changed.
+   */
   readonly quorumChanged: () => void;
 }
 

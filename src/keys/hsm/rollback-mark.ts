@@ -1,12 +1,12 @@
 /**
- * The rollback mark that the host stores for this HSM: the number of records in its log. If the store is
- * replaced by an older copy, the next start finds fewer records than the mark.
+ * The rollback mark that the host stores for this HSM: the number of records in its log of changes. If the
+ * HSM's files are replaced by an older copy, the next start finds fewer records than the mark.
  */
 import type { RollbackMark } from './client/host-link.ts';
 
 /**
- * Sends marks to the host one at a time. Each covers all earlier records, so concurrent commits can share
- * one.
+ * Sends marks to the host one at a time. Each mark covers all earlier records, so concurrent commits can
+ * share a mark.
  */
 export class RollbackMarkWriter {
   readonly #current: () => RollbackMark;

@@ -8,11 +8,12 @@ import { HsmError } from './protocol/errors.ts';
 
 const SLICE_MS = 1;
 /**
- * A key store is busy if it made a whole batch of calls within this time. Fewer calls do not slow
+ * A key store counts as busy if it made at least BATCH calls within this time. Fewer calls do not slow
  * applications down.
  */
 const BUSY_MS = 250;
 const BATCH = 32;
+/** The fraction of the main thread that applications get while a key store is busy. */
 const SHARE = 1 / 5;
 /** The shortest delay of a timer. */
 const TIMER_MS = 1;

@@ -5,6 +5,11 @@
  * Altered or outdated files could bring back a deleted key or password. So the HSM becomes active only after
  * it has authenticated its store, and compared the store with the host's rollback mark. A rollback halts the
  * HSM. Tampering halts or erases it, as the tenant has chosen.
+ *
+ * The *store* is the set of encrypted files with the HSM's users and keys, and the *superblock* (`facts`) is
+ * its unencrypted header. The *rollback mark* is the host's record of the store's latest state. The store
+ * opens with the tenant's *unlock code* or, with automatic unlock, with the *host secret*, a key that is
+ * derived from the server's seal. The cluster's HSMs are its *members*.
  */
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -198,7 +203,10 @@ export class HsmStateMachine {
     this.backups.write(part);
   }
 
-  /** Opens the backup with the host secret if that is allowed, else waits for the unlock code. */
+  /**
+   * Decrypts the received backup with the host secret if the backup allows that, and otherwise waits for the
+   * unlock code.
+   */
   async restore({ clusterCertificate }: HostRequest<'restore'>): Promise<void> {
     this.#lifecycle.require('restoring');
     const sealed = this.backups.finish(clusterCertificate);
@@ -277,6 +285,7 @@ export class HsmStateMachine {
       if (start.mark.records === 0) this.#bootstrap(start, store);
       else this.#tampered('the superblock');
     } else if (facts.zeroized) {
+      // In a zeroized HSM, `tamperAnswer` is 1 if tampering caused the erasure.
       const why = facts.tamperAnswer === 0 ? '' : `, because a file ${tamperPhrases.altered}`;
       this.#lifecycle.close('zeroized', `erased at an earlier time${why}`);
     } else if (facts.hsmId !== start.hsmId || facts.clusterId !== start.clusterId) {
@@ -367,7 +376,8 @@ export class HsmStateMachine {
       join: (changes, sponsor) => this.#lifecycle.opening(() => this.#join(changes, sponsor)),
       received: () => this.clusterChanged(),
       caughtUp: () => {
-        // The disk may have been full when the change came.
+        // Repeat any pending rewrite of the store, because the disk may have been full when the change
+        // arrived.
         this.clusterChanged();
         this.activateIfCaughtUp(others);
       },
@@ -392,7 +402,10 @@ export class HsmStateMachine {
     return new HsmError('state', 'the HSM was rolled back');
   }
 
-  /** Forgets all keys. The tenant's tamper answer decides whether the store is erased too. */
+  /**
+   * Forgets all keys. The response to tampering that the tenant chose decides whether the store is erased
+   * too.
+   */
   #tampered(what: string): HsmError {
     const { store, audit, peers } = this.#lifecycle.requireParts();
     const hasReplica = this.hasReplica || peers.live.length > 0;

@@ -23,11 +23,15 @@ interface MachineStatus {
 interface StatusSources {
   readonly open: Hsm | undefined;
   readonly deviceProblem: string;
+  /** The unencrypted header of the HSM's files. */
   readonly facts: Superblock | undefined;
   readonly parts: HsmParts | undefined;
 }
 
-/** Returns the `exports` count of the status. The server reads the export receipts whenever it changes. */
+/**
+ * Returns the `exports` count of the status. Whenever this count changes, the server reads the signed
+ * receipts of key exports again.
+ */
 const exportsCount = ({ hsm: { vault }, receipts }: Hsm): number =>
   vault.count('export') +
   vault.removed('export').length +
@@ -35,7 +39,8 @@ const exportsCount = ({ hsm: { vault }, receipts }: Hsm): number =>
   [...vault.entries('key')].filter(([, key]) => mayBeKnownOutside(key)).length;
 
 /**
- * Builds the reply to `describe`. Fields that need the vault are empty or zero while no keys are in memory.
+ * Builds the reply to `describe`. Fields that depend on the HSM's encrypted files are empty or zero while no
+ * keys are in memory.
  */
 export function describe(
   { state, reason, mode, identity, exports }: MachineStatus,

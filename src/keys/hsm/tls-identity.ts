@@ -18,7 +18,10 @@ export interface TlsIdentity {
   readonly use: CertificateUse | 'self';
 }
 
-/** Chooses the identity key if the HSM is open, else the key for the locked state, else `temporaryKey`. */
+/**
+ * Returns the HSM's own key if it is unlocked. A locked HSM uses a separate key from the header of its files
+ * (`facts`), which the host's secret decrypts. An HSM that has neither uses `temporaryKey`.
+ */
 export function tlsIdentity(
   ids: HsmIds,
   hsm: UnlockedHsm | undefined,

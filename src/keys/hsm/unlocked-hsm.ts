@@ -1,6 +1,9 @@
 /**
  * The core of an unlocked HSM, through which request handlers read its objects and commit changes to the
  * cluster. The keys stay in memory only as long as this object is referenced.
+ *
+ * The *vault* holds the HSM's stored objects, such as users and keys. The cluster's HSMs are its *members*. A
+ * *receipt* is a signed record of an operation.
  */
 import type { KeyObject } from 'node:crypto';
 import { canonicalJson } from '../../base/text/canonical-json.ts';
@@ -20,7 +23,7 @@ export interface HsmIds {
   readonly hsmId: string;
 }
 type Common = 'version' | 'clusterId' | 'hsmId' | 'time';
-/** The members of a receipt that its operation provides. `receipt` adds the rest. */
+/** The fields of a receipt that its operation provides. `receipt` adds the rest. */
 type Stated = Statement extends infer S ? (S extends Statement ? Omit<S, Common> : never) : never;
 
 export interface UnlockedHsmParts {
@@ -30,7 +33,10 @@ export interface UnlockedHsmParts {
   readonly uses: UseCounts;
   readonly peers: PeerLinks;
   readonly sessions: Sessions;
-  /** Resolves when the host has stored a rollback mark of everything in the log. */
+  /**
+   * Resolves when the host has stored a rollback mark (its record of the HSM's latest state) for all changes
+   * so far.
+   */
   readonly flushMark: () => Promise<void>;
 }
 
@@ -114,7 +120,7 @@ export class UnlockedHsm {
     }
   }
 
-  /** The members that have stored a change, this HSM first. */
+  /** Returns the members that have stored a change, which are all except `missed`, with this HSM first. */
   reached(missed: readonly string[]): readonly string[] {
     return [this.parts.ids.hsmId, ...this.#others()].filter((id) => !missed.includes(id));
   }

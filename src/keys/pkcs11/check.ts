@@ -1,6 +1,7 @@
 /**
- * Tests whether a PKCS #11 token, such as a hardware HSM, can protect the seal or back a custom key store.
- * `hsm device check` prints the result, and a token must pass before it gets a slot in the seal.
+ * Tests whether a PKCS #11 token, such as a hardware HSM, can protect the seal (the file with the root key)
+ * or back a custom key store. `hsm device check` prints the result, and a token must pass before it is added
+ * to the seal as an unseal method.
  */
 
 import { randomUUID } from '../../base/crypto/random.ts';
@@ -25,7 +26,9 @@ export interface TokenCheck {
 }
 
 export interface CheckOptions {
-  /** The label of the seal's key. The check uses that key only if the token cannot generate one. */
+  /**
+   * The label of the seal's key. The check uses that key only if the token cannot generate a temporary key.
+   */
   readonly sealLabel: string;
   /** How long to measure encryptions. */
   readonly measureMs: number;
@@ -53,7 +56,7 @@ export function checkToken(session: TokenSession, options: CheckOptions): TokenC
   };
   const began = performance.now();
   const generation = problemOf(() => {
-    // The broker, which drives the token for a key store, also restarts the module first, so this counts
+    // The process that drives the token for a key store also restarts the module first, so this counts
     // toward the time.
     session.restart();
     session.generateKey(label);

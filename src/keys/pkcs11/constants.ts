@@ -144,7 +144,9 @@ export const CKO = {
   PRIVATE_KEY: 0x3,
   SECRET_KEY: 0x4,
 } as const;
+/** Key types. */
 export const CKK = { RSA: 0x0, EC: 0x3, GENERIC_SECRET: 0x10, AES: 0x1f, EC_EDWARDS: 0x40 } as const;
+/** Mask generation functions. */
 export const CKG = { MGF1_SHA1: 1, MGF1_SHA256: 2, MGF1_SHA384: 3, MGF1_SHA512: 4, MGF1_SHA224: 5 } as const;
 export const CKC_X_509 = 0;
 export const CKD_NULL = 1;

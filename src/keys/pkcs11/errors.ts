@@ -8,7 +8,7 @@ import type { Result } from './constants.ts';
  * - `no-token`: no token, or more than one, has the label.
  * - `wrong-pin`: the token refused the PIN. The caller MUST NOT retry it, because tokens lock or erase
  *   themselves.
- * - `pin-locked`: the token accepts no PIN, or would lock after one more wrong one. The PIN was not tried.
+ * - `pin-locked`: the token accepts no PIN, or would lock after one more wrong PIN. The PIN was not tried.
  * - `key`: a key is ambiguous, could leave the token, or cannot be generated. The session stays usable.
  * - `failed`: any other failure. The session may be unusable afterwards.
  */

@@ -1,8 +1,8 @@
 /**
  * Loads a PKCS #11 module with `node:ffi`, and lays out its structures for 64-bit Linux and macOS, where
  * CK_ULONG and pointers have 8 bytes. A module is native code that can crash, hang, and read all memory of
- * its process, so only a process that holds no other secret may load one. All calls are synchronous: many
- * modules are not thread-safe.
+ * its process, so only a process that holds no other secret may load a module. All calls are synchronous:
+ * many modules are not thread-safe.
  */
 import { messageOf } from '../../base/errors.ts';
 import { CKF, resultName } from './constants.ts';

@@ -13,21 +13,29 @@ import { BLOCK_SIZE, type EncryptBlock, Xaes } from './xaes.ts';
 type KeyHandle = bigint;
 type Attributes = { readonly [N in keyof typeof CKA]?: boolean | number | Buffer };
 
-/** Whether a holder of the PIN can enable CKA_DERIVE. It is `unknown` after an unexpected error. */
+/**
+ * Whether a holder of the PIN can enable CKA_DERIVE, which lets a key be extracted from some tokens. It is
+ * `unknown` after an unexpected error.
+ */
 export type Derivation = 'possible' | 'refused' | 'unknown';
 
 /** The token of a session. */
 export interface SessionToken {
   readonly module: Module;
   readonly generatesIv: boolean;
-  /** Whether keys need a CKA_ID. NSS replaces a key that has the same id, even an empty one. */
+  /**
+   * Whether keys need a CKA_ID. Mozilla's NSS replaces a key that has the same id, even if the id is empty.
+   */
   readonly needsId: boolean;
   offers(mechanism: keyof typeof CKM): boolean;
   /** Initializes the module again and logs in, as a new process would. Returns the new session. */
   restart(): bigint;
 }
 
-/** NetHSM reports its AES keys as generic secrets, so a search does not name the type. */
+/**
+ * The attributes by which keys are searched. NetHSM reports its AES keys as generic secrets, so a search does
+ * not name the type.
+ */
 const secretKey = { CLASS: CKO.SECRET_KEY, TOKEN: true } as const;
 const AES_KEY_SIZE = 32;
 const newKey = {
@@ -51,6 +59,7 @@ const newKey = {
  */
 const ID_SIZE = 20;
 const EARLIER_ID_SIZE = 16;
+/** The sizes in bytes of AES-128 and AES-192 keys, which are refused. */
 const SHORTER_KEY_SIZES = [16n, 24n];
 const PROBE = Buffer.from('lockholm/probe');
 
@@ -76,7 +85,8 @@ export class TokenSession {
 
   /**
    * Returns a cipher for the key, or undefined if no key has the label. Throws `key` if several keys have it,
-   * if the key was ever extractable, or if the token does not support the key's construction.
+   * if the key was ever extractable, or if the token does not support the key's cipher construction (AES-GCM
+   * or XAES-256-GCM).
    */
   findKey({ label, construction }: TokenKey): Cipher | undefined {
     const name = `${construction} ${label}`;
@@ -260,6 +270,7 @@ export class TokenSession {
     return out.subarray(0, written.readUInt32LE());
   }
 
+  /** Whether the key is sensitive, and has never been extractable. */
   #staysInside(key: KeyHandle): boolean {
     const sensitive = Buffer.alloc(1);
     const extractable = Buffer.alloc(1, 1);

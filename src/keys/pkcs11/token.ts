@@ -1,4 +1,7 @@
-/** Finds a token of a PKCS #11 module, and logs in to it. See module.ts for which processes may do this. */
+/**
+ * Finds a token of a PKCS #11 module, and logs in to it. A module is native code that can read all memory of
+ * its process, so only a process that holds no other secret may do this.
+ */
 import { CKF, CKM, CKU_USER, type Result } from './constants.ts';
 import { Pkcs11Error } from './errors.ts';
 import { initialize, loadModule, type Module, WORD, wordAt, words } from './module.ts';
@@ -34,11 +37,12 @@ export interface TokenInfo {
 
 /** The buffer size for CK_TOKEN_INFO, which has 208 bytes. */
 const TOKEN_INFO_SIZE = 256;
+/** The position of the flags in CK_TOKEN_INFO, in words of 8 bytes. */
 const TOKEN_FLAGS = 12;
 const MAKER_OF_NSS = 'Mozilla Foundation';
 /**
  * The failures of C_Login that occur without a check of the PIN. Any other failure may have counted as a
- * wrong PIN, because modules differ in how they report one.
+ * wrong PIN, because modules differ in how they report a wrong PIN.
  */
 const pinNotChecked: readonly (Result | undefined)[] = [
   'CKR_DEVICE_ERROR',
@@ -52,7 +56,7 @@ const pinNotChecked: readonly (Result | undefined)[] = [
   'CKR_USER_PIN_NOT_INITIALIZED',
 ];
 
-/** A token that is present. A process opens one at a time. All methods throw Pkcs11Error. */
+/** A token that is present. A process opens only one token at a time. All methods throw Pkcs11Error. */
 export class Pkcs11Token {
   readonly info: TokenInfo;
   readonly #module: Module;

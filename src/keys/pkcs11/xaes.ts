@@ -20,6 +20,7 @@ const NONCE_SIZE = 24;
 const CONTEXT_SIZE = 12;
 /** The number of nonce bytes that are random and stored. The remaining bytes are zero. */
 const STORED_SIZE = 16;
+/** The label of the key derivation, the ASCII letter X. */
 const LABEL = 0x58;
 
 /**

@@ -4,6 +4,10 @@
  *
  * A bad change could lock the operator out, so each function first verifies that the result can be unsealed.
  * No function here writes a file.
+ *
+ * A slot's key is stored in the file, is printed by a *program* (the operator's command, or a helper for a
+ * PKCS #11 token), or is split into shares for a *quorum* of people. The seal's *generation* rises with each
+ * rotation.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { messageOf } from '../../base/errors.ts';
@@ -73,7 +77,7 @@ export async function openByProgram(
 
 /**
  * Adds a slot. Only one program of each kind can be configured, so a new slot of that kind replaces the old
- * one.
+ * slot.
  */
 async function addSlot({ seal, keys }: OpenSeal, asked: NewSlot, settings: SealSettings): Promise<OpenSeal> {
   const slot = await newSlot(asked, { seal, keys }, settings);
@@ -86,6 +90,7 @@ async function newSlot(asked: NewSlot, { seal, keys }: OpenSeal, settings: SealS
   if (kind === 'file') return newFileSlot(keys.root);
   if (kind !== 'quorum') {
     const replaces = seal.slots.find((slot) => slot.kind === kind);
+    // Ciphertexts of removed pkcs11 slots, by which the helper recognizes a token key that has used AES-GCM.
     const gcmSamples = seal.removed.flatMap(({ gcmSample }) => gcmSample ?? []);
     return newProgramSlot({ kind, isOffDisk }, keys, settings, { replaces, gcmSamples });
   }

@@ -7,8 +7,8 @@ import { checkSealFolder, createSealFile } from './file/file.ts';
 import type { SealFileSettings } from './program.ts';
 
 /**
- * Creates a seal, and never overwrites one. If a seal program is configured, the root key is never written in
- * plaintext.
+ * Creates a seal, and never overwrites one. If a command or a PKCS #11 token is configured to unseal it, the
+ * root key is never written in plaintext.
  */
 export async function createSeal(settings: SealFileSettings, place: SealPlace = 'server'): Promise<void> {
   const { seal: path, sealCommand, sealPkcs11 } = settings;

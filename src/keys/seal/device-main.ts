@@ -1,6 +1,8 @@
 /**
- * A helper program that wraps and unwraps the key of the seal's pkcs11 slot with a PKCS #11 token. A PKCS #11
- * module is native code, so it runs in this separate process, which never has the root key.
+ * A helper program that lets a PKCS #11 token, such as a hardware HSM, protect the seal (the file with the
+ * root key). Each *slot* of the seal is one unseal method with a key of its own, and this program wraps and
+ * unwraps the key of the pkcs11 slot. A PKCS #11 module is native code, so it runs in this separate process,
+ * which never has the root key.
  *
  * Usage: `device-main.ts <URI> <marker file> unwrap|create <slot as JSON>`
  *
@@ -53,8 +55,9 @@ function unwrap(session: TokenSession): Buffer | undefined {
 }
 
 /**
- * Returns the cipher construction that the token's key has been used with, if any. A rotation of the seal
- * keeps that key, because the operator may have a backup of it, and would not know to back up a new one.
+ * Returns the cipher construction (AES-GCM or XAES-256-GCM) that the token's key has been used with, if any.
+ * A rotation of the seal keeps that key, because the operator may have a backup of it, and would not know to
+ * back up a new key.
  */
 function usedConstruction(token: Pkcs11Token, session: TokenSession): Construction | undefined {
   const isOffered = token.offers(slotConstruction === 'aes-gcm' ? 'AES_GCM' : 'AES_CBC');

@@ -1,6 +1,7 @@
 /**
- * Validates the names of HSM cluster families. Each family has a host secret that is derived from the root
- * key (file/host-secret.ts), and a rotation of the seal keeps the secrets of the families that it is given.
+ * Validates the names of HSM cluster families. A family is a cluster together with the clusters restored from
+ * its backups. Each family has a *host secret*, a key for its HSMs that is derived from the root key
+ * (file/host-secret.ts). A rotation of the seal keeps the secrets of the families that it is given.
  */
 import { SealError } from './file/error.ts';
 import { MAX_FAMILIES } from './state.ts';

@@ -12,8 +12,8 @@ import { type SealState, slotDescription } from './state.ts';
 export type FindShares = (state: SealState) => Promise<readonly string[]>;
 
 /**
- * Loads the seal and tries to unseal it: with the file slot, then the slots' programs, then the shares that
- * `findShares` returns. The result may still be sealed.
+ * Loads the seal and tries to unseal it: with a key in the file itself, then with the configured command or
+ * PKCS #11 token, then with the Shamir shares that `findShares` returns. The result may still be sealed.
  * @param data The folder in which a refused PIN is recorded. It defaults to the seal's folder, because there
  *   is no data folder before a restore.
  */

@@ -64,6 +64,6 @@ export function recordSealUser(seal: string, data: string): void {
     if (!listUsers(seal).includes(data))
       appendFileSync(usersNotePath(seal), `${data}\n`, { mode: 0o600, flush: true });
   } catch {
-    // See above.
+    // Ignore the failure: the next start tries again.
   }
 }

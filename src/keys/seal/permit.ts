@@ -1,14 +1,14 @@
 /**
  * Permits authorize changes to the seal, the file that protects the root key.
  *
- * Only the API process checks who requests a change, and whether custodians have approved it. If the
- * supervisor relied on that check, a compromised API process could make itself the only share holder, and so
- * obtain the root key.
+ * Only the API process checks who requests a change, and whether custodians (the approvers of operator
+ * actions) have approved it. If the supervisor relied on that check, a compromised API process could make
+ * itself the only holder of the shares that unseal, and so obtain the root key.
  *
  * A change therefore also needs a permit: a file beside the seal that states the exact change. The CLI writes
  * the permit with its user's permissions before it calls the API process, which is sandboxed and cannot write
  * to that folder. The supervisor deletes the permit when it applies the change, and the CLI deletes an unused
- * one.
+ * permit.
  *
  * A key host trusts nothing on its server's machine, so the operator writes the permit on the key host, by
  * running the command there with `--permit`.
@@ -22,8 +22,8 @@ import { SealError } from './file/error.ts';
 import type { SealChange } from './state.ts';
 
 /**
- * How long a permit is valid. Permits expire because a killed command leaves its permit behind. The programs
- * of slots take a few minutes at most.
+ * How long a permit is valid. Permits expire because a killed command leaves its permit behind. A change
+ * takes a few minutes at most, even if it runs external unseal programs.
  */
 export const PERMIT_MS = 10 * 60_000;
 
@@ -40,7 +40,7 @@ export function writePermit(seal: string, change: SealChange, now = Date.now()):
   return path;
 }
 
-/** Returns the path of a permit for exactly this change. Throws SealError if there is none. */
+/** Returns the path of a permit for exactly this change. Throws SealError if there is no such permit. */
 export function requirePermit(seal: string, change: SealChange, place: SealPlace = 'server'): string {
   const folder = dirname(seal);
   const permit = readdirSync(folder)

@@ -39,9 +39,11 @@ export type WrappedByDevice = Pick<ProgramSlot, 'salt' | 'deviceWrapped' | 'cons
 
 export interface SlotInput extends WrappedByDevice {
   readonly kind: ProgramSlot['kind'];
-  /** For a new pkcs11 slot, the one that it replaces. */
+  /** For a new pkcs11 slot, the slot that it replaces. */
   readonly replaces?: WrappedByDevice | undefined;
-  /** For a new pkcs11 slot, the AES-GCM samples of removed slots. */
+  /**
+   * For a new pkcs11 slot, ciphertexts of removed slots, which show whether the token's key has used AES-GCM.
+   */
   readonly gcmSamples?: readonly GcmSample[];
 }
 

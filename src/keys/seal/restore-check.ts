@@ -15,7 +15,7 @@ import type { SealedRecoveryPoint } from './state.ts';
  * Rejects with SealError if the seal cannot decrypt the recovery point. A restore from a folder needs no
  * seal, share holders or hardware, so the check is not always conclusive.
  * @returns `opens` if the seal decrypts the point, `absent` if there is no seal file yet, and `closed` if the
- *   seal could not be unsealed and only its generation was compared.
+ *   seal could not be unsealed and only its generation (a number that each rotation raises) was compared.
  */
 export async function requireSealOpens(
   settings: SealFileSettings,

@@ -5,8 +5,9 @@
  * slots is one unseal method: a key in the file, a program, or a quorum of share holders.
  *
  * A bad change could lock the operator out permanently, so a change takes two calls. `prepare` builds the new
- * seal in memory, and `apply` replaces the file, unless another process has changed it. Both need a permit
- * (permit.ts). A rotation keeps the previous seal in a separate file, for older backups.
+ * seal in memory, and `apply` replaces the file, unless another process has changed it. Both need a *permit*,
+ * a file in which the operator's command has stated the exact change (permit.ts). A rotation keeps the
+ * previous seal in a separate file, for older backups, and raises the seal's *generation* by one.
  */
 
 import { hash } from 'node:crypto';
@@ -47,8 +48,8 @@ import type { BackupKey, SealChange, SealReply, SealRequest, SealState, SlotStat
 export const retiredPath = (path: string, generation: number): string => `${path}.generation-${generation}`;
 
 /**
- * Returns the path at which a cluster node writes a changed seal for the operator to install. The API process
- * cannot read that folder.
+ * Returns the path at which a node of a high-availability cluster writes a changed seal for the operator to
+ * install. The API process cannot read that folder.
  */
 export const nextSealPath = (seal: string): string => join(dirname(seal), 'next-seal');
 
@@ -60,11 +61,18 @@ export class ServerSeal {
   readonly #data: string;
   readonly #calls = new TaskQueue();
   readonly #shares = new ShareCollector();
+  /** Why each slot's program failed at its last attempt, by slot id. */
   readonly #problems = new Map<string, string>();
   #loaded: LoadedSeal;
-  /** The keys of a seal without a file slot. With one, they are read from the file when they are needed. */
+  /**
+   * The keys of a seal that does not store its own key. If the seal has such a slot (a file slot), the keys
+   * are instead read from the file when they are needed.
+   */
   #held: SealKeys | undefined;
-  /** Cached, because the API process must be able to restart after the seal file was removed. */
+  /**
+   * The key that encrypts backups. It is cached, because the API process must be able to restart after the
+   * seal file was removed.
+   */
   #backupKey: BackupKey | undefined;
   #openedBy: SealState['OpenedBy'];
   #isRotating = false;
@@ -96,7 +104,10 @@ export class ServerSeal {
     return this.#isRotating;
   }
 
-  /** Identifies the root key, and whether there is a former one. It is not secret, and empty while sealed. */
+  /**
+   * Identifies the root key, and whether a rotation is in progress. The value is not secret, and is empty
+   * while sealed.
+   */
   get keysId(): string {
     return this.#backupKey === undefined ? '' : hash('sha256', `${this.#isRotating} ${this.#backupKey.key}`);
   }
@@ -181,7 +192,7 @@ export class ServerSeal {
 
   describe(): SealState {
     const { generation, rotated, keyHostSince, slots, removed } = this.#header();
-    // If the seal was moved out of the data folder, earlier ones may have stayed there.
+    // If the seal was moved out of the data folder, earlier seals may have stayed there.
     const places = new Set([join(this.#data, 'seal'), this.#path]);
     const Retired = Array.from({ length: generation - 1 }, (_, i) =>
       [...places].flatMap((path) => describeFile(retiredPath(path, i + 1), i + 1)),
@@ -253,7 +264,7 @@ export class ServerSeal {
 
   /**
    * Adds a share. With enough shares, a sealed server unseals, and an unsealed server marks their slot as
-   * proved.
+   * proved (known to work).
    */
   async #addShare(line: string): Promise<void> {
     const { seal } = this.#loaded;
@@ -328,7 +339,8 @@ export class ServerSeal {
     }
     this.#requireUnchanged();
     this.#prepared = undefined;
-    // Installing a seal that was derived from the present one would undo this change.
+    // Remove a changed seal that awaits installation. It was derived from the present seal, so installing it
+    // would undo this change.
     if (this.#next !== undefined) rmSync(this.#next.Path, { force: true });
     replaceSealFile(this.#path, encodeDocument(seal));
     this.#loaded = loadSeal(this.#path);
@@ -380,8 +392,8 @@ function sealFilesIn(folder: string): readonly string[] {
 }
 
 /**
- * Describes a retired or copied seal. An unreadable one is assumed to have its key in plaintext, and to be of
- * the `supposed` generation.
+ * Describes a retired or copied seal. An unreadable file is assumed to have its key in plaintext, and to be
+ * of the `supposed` generation.
  */
 function describeFile(Path: string, supposed: number): SealState['Retired'] {
   if (!existsSync(Path)) return [];

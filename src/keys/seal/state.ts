@@ -19,9 +19,10 @@ const slot = structure(
     OffDisk: flag,
     /** Whether the slot's program prints the same key for all generations. */
     Fixed: flag,
+    /** False for a quorum slot until its share holders have unsealed with it once. */
     Proved: flag,
     Threshold: count,
-    /** `Share` is encrypted to `Recipient`. */
+    /** The share holders of a quorum slot. `Share` is encrypted to `Recipient`, an age public key. */
     Custodians: listOf(structure({ Name: text, Recipient: text, Share: text, Received: flag })),
     /** Why its program failed at the last attempt. */
     Problem: text,
@@ -33,6 +34,7 @@ export const sealShape = structure(
   {
     Path: text,
     Sealed: flag,
+    /** Starts at 1, and rises with each rotation of the root key. */
     Generation: count,
     Rotating: flag,
     Rotated: text,
@@ -45,7 +47,7 @@ export const sealShape = structure(
      * moved.
      */
     Copies: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
-    /** On a node, the changed seal that the operator has yet to install. */
+    /** On a node of a high-availability cluster, the changed seal that the operator has yet to install. */
     Next: structure({ Path: text, Generation: count, Slots: listOf(formerSlot) }),
     OpenedBy: structure({ Slot: text, Custodians: listOf(text) }),
     /**
@@ -55,7 +57,10 @@ export const sealShape = structure(
      * machine.
      */
     KeyHost: structure({ Address: text, KeyId: text, IsLocal: flag, Problem: text }, ['Problem']),
-    /** On a key host, the first generation whose root key was created on one. A moved seal has none yet. */
+    /**
+     * On a key host, the first generation whose root key was created on a key host. It is absent for a seal
+     * that was moved from a server and not rotated since.
+     */
     KeyHostSince: count,
   },
   ['Rotated', 'Copies', 'Next', 'OpenedBy', 'KeyHost', 'KeyHostSince'],
@@ -81,12 +86,13 @@ export type SealChange =
 /**
  * A request to the supervisor.
  * - `check`: runs the program of each slot, and records any failure.
- * - `prepare`: builds the changed seal and verifies that it unseals, but writes nothing. It needs a permit
- *   (permit.ts).
+ * - `prepare`: builds the changed seal and verifies that it unseals, but writes nothing. It needs a permit, a
+ *   file in which the operator's command has stated the change (permit.ts).
  * - `apply`: consumes the permit, and writes the prepared seal. After a rotation, the supervisor restarts the
  *   API process and the engines. A cluster node only writes `Next`, and keeps running with its current seal.
  *   If several callers share the seal, `expected` is the change that this caller has prepared.
- * - `finish-rotation`: drops the former root key, and keeps the host secrets of these HSM families.
+ * - `finish-rotation`: drops the former root key, and keeps the secrets that it derived for these HSM
+ *   families (a family is a cluster and the clusters restored from its backups).
  */
 export type SealRequest =
   | { readonly call: 'describe' }
@@ -100,7 +106,10 @@ export type SealRequest =
 /** The most HSM families that a rotation keeps. Each adds about 100 bytes to the seal. */
 export const MAX_FAMILIES = 10_000;
 
-/** The key of a repository in a bucket, in base64, and the generation of the seal that it is derived from. */
+/**
+ * The key that encrypts a backup repository in a bucket, in base64, and the generation of the seal that it is
+ * derived from.
+ */
 export interface BackupKey {
   readonly generation: number;
   readonly key: string;
@@ -189,6 +198,6 @@ export interface SealedRecoveryPoint {
   readonly generation: number;
   /** Milliseconds since the Unix epoch. */
   readonly time: number;
-  /** The blob of docs/internals/formats/domain-state.md. */
+  /** The server's internal keys, encrypted under the root key (docs/internals/formats/domain-state.md). */
   readonly domainState: Uint8Array;
 }

@@ -27,7 +27,10 @@ export interface Holder {
 
 const MAX_ENDED = 100_000;
 
-/** The current attachments of a volume host. messages.ts documents `attach`, `detach` and `revoke`. */
+/**
+ * The current attachments of a volume host. `attach` exports an image, `detach` ends an attachment, and
+ * `revoke` locks out one client.
+ */
 export class Attachments {
   readonly #store: VolumeStore;
   readonly #current = new Map<string, Attachment>();
@@ -52,6 +55,7 @@ export class Attachments {
   }
 
   async attach({ id, attachment, key, holders, writer }: VolumeRequest<'attach'>): Promise<void> {
+    // The image is released on return, unless a new attachment takes it over.
     using unlessKept = new DisposableStack();
     const lease = unlessKept.use(await this.#store.lease(id));
     const cipher = cipherOf(lease.image.header, key);

@@ -39,8 +39,8 @@ export interface RemoteVolumes {
  */
 const CONNECT_MS = { local: 30_000, remote: 5_000 } as const;
 /**
- * The deadline of a request. It is long because the first request for a pool reads all of the pool's block
- * maps, and the disk may be busy.
+ * The deadline of a request. It is long because the first request for a volume reads the block maps of all
+ * volumes and snapshots with the same data key, and the disk may be busy.
  */
 const DEADLINE_MS = 120_000;
 /** Another machine may lose power or hang without closing the connection, so it is pinged. */
@@ -133,7 +133,8 @@ export class VolumeClient {
       pauseWhenBlocked: false,
       closed,
     });
-    // Just after a crash, the socket may still lead to the old host.
+    // Use the link only once the host has answered. Just after a crash, the socket may still lead to the old
+    // process.
     this.#identify(link).then(
       () => this.#adopt(link),
       () => link.close(),
@@ -141,7 +142,7 @@ export class VolumeClient {
   }
 
   /**
-   * Sends a request, after waiting some seconds for a connection if there is none.
+   * Sends a request, after waiting some seconds for a connection if the host is not connected.
    * @throws VolumeError. After the code `unavailable`, it is safe to retry.
    */
   async call<N extends VolumeMessageName>(name: N, request: VolumeRequest<N>): Promise<VolumeReply<N>> {

@@ -4,9 +4,9 @@ import type { LinkErrors } from '../../base/wire/link.ts';
 
 /**
  * Why a request to the volume host failed.
- * - `not-found`: there is no such image.
+ * - `not-found`: there is no such image (the content of a volume or snapshot).
  * - `exists`: the id is in use with other parameters.
- * - `state`: the image is frozen, is not frozen or is attached, or the attachment has ended.
+ * - `state`: the image is in the wrong state (read-only, writable or attached), or the attachment has ended.
  * - `refused`: a size, index or key does not fit the image.
  * - `full`: the disk is full. Nothing is damaged.
  * - `over-share`: the account has reached its share of the disk. The message is for the tenant.

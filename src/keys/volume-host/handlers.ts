@@ -1,6 +1,10 @@
 /**
  * The volume host's handlers for requests that create, read, write and copy images. An image is the content
  * of a volume or snapshot. messages.ts documents each request.
+ *
+ * An image consists of blocks of 512 KiB, and its *map* says where each block is stored. Images with the same
+ * data key form a *pool*, and can share blocks. A *frozen* image is read-only. The `writer` is the account
+ * that is charged for the space.
  */
 import { hash } from 'node:crypto';
 import { yieldIfDue } from '../../base/scheduling/time-slice.ts';

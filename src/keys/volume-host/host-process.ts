@@ -21,7 +21,7 @@ export interface VolumeProcessOptions {
   readonly data: string;
   /** The address for NBD clients. */
   readonly listen: { readonly host: string; readonly port: number };
-  /** Returns the sandbox for each start. Without a plan, the host is not sandboxed. */
+  /** Returns the sandbox settings for each start. If it returns undefined, the host is not sandboxed. */
   readonly sandbox?: () => LaunchPlan | undefined;
   /** Called with the API process's end of each new socket pair. The socket is paused. */
   onPair(socket: Socket): void;
@@ -114,7 +114,7 @@ function spawnHost({ data, listen, sandbox }: VolumeProcessOptions, lastExit: nu
   return spawnConfined(sandbox?.(), {
     flags: ['--expose-gc'],
     argv: [programFile('keys/volume-host/main'), data, listen.host, `${listen.port}`, `${lastExit}`],
-    // Each pool that is being synced occupies a thread.
+    // Enlarge the thread pool, because each group of volumes that is being synced occupies a thread.
     env: { ...childEnvironment(), UV_THREADPOOL_SIZE: '32' },
     stdout: 'ignore',
   });

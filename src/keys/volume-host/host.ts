@@ -1,6 +1,7 @@
 /**
- * Assembles the volume host, which stores EBS volumes and serves them over NBD. It combines the store, the
- * attachments and the NBD server, and serves requests (messages.ts) from any number of API processes.
+ * Assembles the volume host, which stores EBS volumes and serves them over NBD. It combines the store (the
+ * files of volumes and snapshots), the attachments and the NBD server, and serves requests (messages.ts) from
+ * any number of API processes.
  */
 
 import type { Socket } from 'node:net';

@@ -7,7 +7,7 @@ import type { HostKind } from '../hosts/preshared-key.ts';
 
 /** The unit of encryption, in bytes. */
 export const SECTOR_SIZE = 4096;
-/** The unit of allocation and sharing, in bytes. The EBS direct APIs use the same. */
+/** The unit of allocation and sharing, in bytes. The EBS direct APIs use the same block size. */
 export const BLOCK_SIZE = 512 * 1024;
 /** The largest write that a disk is assumed to store atomically, in bytes. */
 export const ATOMIC_SIZE = 512;
@@ -16,7 +16,10 @@ export const MAX_IMAGE_SIZE = 2 ** 46;
 /** AES-256-XTS takes two keys of 32 bytes. */
 export const DATA_KEY_SIZE = 64;
 
-/** Whether the text can name an image, pool or attachment. Ids become file names. */
+/**
+ * Whether the text can name an image, a pool (the images under one data key) or an attachment. Ids become
+ * file names.
+ */
 export const isId = (text: string): boolean => /^[a-z0-9][a-z0-9-]{0,99}$/.test(text);
 
 /**
@@ -30,7 +33,10 @@ export const isTenantImage = (id: string): boolean =>
   !id.startsWith(CAPTURE_PREFIX) && !id.startsWith(DISCLOSURE_PREFIX);
 
 export const volumesPath = (data: string): string => join(data, 'volumes');
-/** The folder of the manifests that backups keep beside their images, relative to a data folder. */
+/**
+ * The folder of the manifests, which list the blocks of the images that backups read, relative to a data
+ * folder.
+ */
 export const CAPTURES_FOLDER = 'volume-captures';
 /** Returns the folders that the host writes to. */
 export const volumeFolders = (data: string) => [

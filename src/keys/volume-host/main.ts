@@ -35,6 +35,6 @@ function exit(error: unknown): never {
 }
 
 function send(message: FromVolumeProcess): void {
-  // Sending fails when the parent has ended; this process then ends too (exitWithParent).
+  // Errors are ignored: sending fails when the parent has ended; this process then ends too (exitWithParent).
   process.send?.(message, undefined, undefined, () => undefined);
 }

@@ -5,6 +5,10 @@
  *
  * Any API process can safely repeat any request, and a request's effect on files is durable when the reply
  * arrives. The host keeps no state per connection. Sizes are in bytes, and multiples of BLOCK_SIZE.
+ *
+ * An image's *block map* says where each of its blocks is stored. A block without an entry is *unmapped*, and
+ * reads as zeros. A *frozen* image is read-only. A *capture* is the frozen clone that a backup reads, and a
+ * *manifest* lists a capture's blocks. A *holder* is a client that may open an attached image.
  */
 
 import { diskReport } from '../../base/files/disk-gauge.ts';
@@ -50,7 +54,10 @@ export type Writer = FieldType<typeof writer>;
 export const MAX_PAGE = 10_000;
 
 export const toVolumeHost = {
-  /** Creates an empty, writable image. All images of a pool MUST have the same data key, or none. */
+  /**
+   * Creates an empty, writable image. All images of a pool MUST have the same data key, or all be
+   * unencrypted.
+   */
   create: define(1, struct({ id, pool: id, size: u64, encrypted: flag }), empty),
   /**
    * Creates an image that shares the pool and present content of `source`, which may be in use. Cloning needs

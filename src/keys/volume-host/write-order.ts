@@ -1,18 +1,19 @@
 /**
- * Orders writes to the same block that arrive from different nodes, so that a delayed write cannot overwrite
- * a later one. The sequence numbers are kept only in memory. `VolumeClient.callIf` explains why that is
- * enough.
+ * Orders writes to the same block of a snapshot that arrive from different nodes of the server, so that a
+ * delayed write cannot overwrite a later write. The sequence numbers are kept only in memory. That is enough,
+ * because a node sends a write only to the host process that it was connected to when it last checked the
+ * write (`VolumeClient.callIf`). A delayed write therefore never reaches a restarted host.
  */
 
 /** The highest sequence number that each rewritten block has received. */
 export class WriteOrder {
   /**
-   * Keyed by image id, then block index. A first write cannot overtake another, so only rewritten blocks have
-   * an entry.
+   * Keyed by the id of the image (the snapshot's content), then block index. A first write cannot overtake
+   * another, so only rewritten blocks have an entry.
    */
   readonly #latest = new Map<string, Map<number, number>>();
 
-  /** Records a write. Returns false if one with a higher sequence number came before it. */
+  /** Records a write. Returns false if a write with a higher sequence number came before it. */
   admit(id: string, index: number, sequence: number): boolean {
     const blocks = this.#latest.get(id);
     if (sequence < (blocks?.get(index) ?? 0)) return false;

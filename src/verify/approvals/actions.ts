@@ -12,6 +12,7 @@ import type { CoveredAction } from './rules.ts';
 export type Statement = {
   readonly v: 1;
   readonly server: string;
+  /** The id of the audit log. It changes at every restore, which invalidates earlier requests. */
   readonly log: string;
   readonly id: string;
   readonly action: CoveredAction;
@@ -26,7 +27,7 @@ export type Statement = {
   readonly state?: string;
   readonly requester: string;
   readonly reason: string;
-  /** The hash of the rules in force; empty for the first rules. */
+  /** The hash of the approval rules in force; empty for the first rules. */
   readonly rules: string;
   /** When the request expires, in ISO 8601. */
   readonly notAfter: string;
@@ -55,8 +56,8 @@ export interface ApprovedAction {
   /** Milliseconds since the Unix epoch. */
   readonly time: number;
   /**
-   * The age recipient to which the action encrypted its secret. This member is not signed, and version 0.4.0
-   * did not store it.
+   * The public key (an age recipient) to which the action encrypted its secret. This member is not signed,
+   * and version 0.4.0 did not store it.
    */
   readonly recipient?: string;
   readonly review?: Review;

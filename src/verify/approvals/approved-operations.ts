@@ -86,7 +86,7 @@ export function isExempt({ envelope, body }: ParsedEvent): boolean {
   if (envelope.name === 'UpdateAccessKey') return input?.status !== 'Active';
   if (envelope.name === 'ResumeAccount') return input?.dryRun === true;
   // Two kinds of event need no approval: a repeated PromoteServer, which only completes the first one, and a
-  // ClaimStorage from an earlier version (commit 3af76ff0). They are recognized by not being copied to any
+  // ClaimStorage from an earlier version. They are recognized by not being copied to any
   // account's log.
   return (
     ['PromoteServer', 'ClaimStorage'].includes(envelope.name) &&

@@ -1,7 +1,8 @@
 /**
- * Extracts the account or the age recipient from approval statements that earlier versions signed. Those
- * versions recorded these facts only in the human-readable sentences of `effects`. Signed statements are
- * never rewritten, so these patterns MUST NOT change when the current sentences are reworded.
+ * Extracts the account, or the public key (age recipient) for a new secret, from approval statements that
+ * earlier versions created. A statement is the request that people sign to approve an operator's action.
+ * Those versions recorded these facts only in the human-readable sentences of `effects`. Signed statements
+ * are never rewritten, so these patterns MUST NOT change when the current sentences are reworded.
  *
  * Requesters choose text that the sentences quote, such as the legal basis of an order. So each pattern
  * applies to one sentence, is anchored at its start, and has no free text before the value that it captures.
@@ -10,7 +11,7 @@
 
 import type { Statement } from './actions.ts';
 
-/** The first sentence of each operation whose input had no `AccountId` up to 0.5.0. */
+/** The first sentence of each operation whose input had no `AccountId` up to version 0.5.0. */
 const ACCOUNT_SENTENCES: ReadonlyMap<string, RegExp> = new Map([
   ['DelayOrderNotice', /^Account (\d{12}) gets notice of order /],
   ['ProduceOrder', /^Content of account (\d{12}) is decrypted for /],
@@ -28,6 +29,9 @@ const RECIPIENT_SENTENCE = /^Encrypt it to the account's age recipient, (age1[a-
 export const earlierAccount = ({ operation, effects }: Statement): string | undefined =>
   ACCOUNT_SENTENCES.get(operation)?.exec(effects[0] ?? '')?.[1];
 
-/** Returns the age recipient of a `CreateAccessKey` whose row lacks the member `recipient`, as in 0.4.0. */
+/**
+ * Returns the age recipient of a `CreateAccessKey` whose stored record lacks the member `recipient`, as in
+ * version 0.4.0.
+ */
 export const earlierRecipient = ({ effects }: Statement): string | undefined =>
   RECIPIENT_SENTENCE.exec(effects[1] ?? '')?.[1];

@@ -1,6 +1,6 @@
 /**
  * Helpers for deciding whether a set of approvers meets a quorum: the number of approvals from each role that
- * the custodians' rules require for an action.
+ * an operator's sensitive action needs under the approval rules.
  */
 import { ServiceError } from '../../base/errors.ts';
 import {

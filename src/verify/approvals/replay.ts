@@ -7,6 +7,11 @@
  * approval, it verifies the signatures and the quorum, that the call had the signed input, and that the
  * approval was used only once. A contradiction fails the check. If entries or rules are missing, the result
  * lists what could not be checked.
+ *
+ * *Custodians* are the people who approve. They sign a *statement*, which describes the action and names the
+ * rules by their hash. A *digest* is a log entry that summarizes a range of one account's entries, and states
+ * the rules at that time. An *order* is a legal order to disclose data, and its *notice* informs the tenant,
+ * possibly after a delay.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { findSshSigner } from '../../base/crypto/ssh-signature.ts';
@@ -30,7 +35,7 @@ import type { SavedReplay } from './saved-replay.ts';
 import { parseSignedFile, type SignedFile, signedText } from './signed-file.ts';
 import { verifyFinding, verifyRequest } from './signers.ts';
 
-/** This limit bounds the memory that a hostile log can take. */
+/** The most approvals and orders to track. This limit bounds the memory that a hostile log can take. */
 const MAX_TRACKED = 100_000;
 
 /** The reasons for an incomplete check. Each completes a sentence that begins with "The check could not". */
@@ -61,7 +66,10 @@ interface SeenAction {
  * describes the entry or digest for error messages.
  */
 export class ApprovalCheck {
-  /** The approvals and reviews whose signatures are valid. Copies of one count once. */
+  /**
+   * The approvals and reviews whose signatures are valid. Several copies of the same approval or review count
+   * once.
+   */
   readonly counts = { approvals: 0, reviews: 0 };
   readonly #server: string;
   readonly #rules: RulesHistory;
@@ -102,7 +110,8 @@ export class ApprovalCheck {
   add(event: ParsedEvent, name: string): void {
     const { envelope, body } = event;
     if (envelope.type !== 'LockholmEvent' || envelope.errorCode !== undefined) return;
-    // Only the operator's check counts lost entries, and only its account has them.
+    // Treat a recorded loss or gap as missing entries. Placeholders for lost entries exist only in the
+    // operator's account.
     const isLost = envelope.name === ENTRY_LOST && envelope.account === OPERATOR_ACCOUNT;
     if (isLost || envelope.name === JOURNAL_GAP) this.skip();
     const { approval, review, orderId } = (body?.additionalEventData ?? {}) as {
@@ -125,8 +134,8 @@ export class ApprovalCheck {
   }
 
   /**
-   * Records the same hash after the digest's entries. If those entries are missing, they may have changed the
-   * rules.
+   * Records the hash of the rules that a digest states. Call it after adding the digest's entries. If those
+   * entries are missing, they may have changed the rules.
    */
   endDigest(rules: string, name: string, hasEntries: boolean): void {
     if (hasEntries && this.#rules.isSurprising(rules)) this.#ahead ??= { rules, name };
@@ -186,7 +195,8 @@ export class ApprovalCheck {
     if (this.#contradiction !== undefined)
       throw new TlogError('mismatch', `${this.#contradiction.name} ${this.#contradiction.problem}`);
     if (this.#ahead !== undefined) this.#leaveUnchecked('current', this.#ahead.name);
-    // This is not a failure, because rules can change between the last entry and its digest.
+    // If the last digest states other rules than those in force, report that as unchecked. It is not a
+    // failure, because rules can change between the last entry and its digest.
     const { inForce, lastStated = inForce } = this.#rules;
     if (lastStated !== (inForce ?? lastStated)) this.#leaveUnchecked('current', 'the last digest');
     return [...this.#unchecked].map(
@@ -234,7 +244,8 @@ export class ApprovalCheck {
     if (this.#canKeep(this.#seen, name)) this.#seen.set(`${log}/${id}`, seen);
     if (!isForAccount(approval.statement, event.envelope.account))
       throw new Error('it was given for another account');
-    // A review may reach an account that is younger than its action, so its rules may be unknown there.
+    // A review does not use the approval again, and the approval's rules are not checked for it. The review
+    // may reach an account that is younger than the action, where those rules are unknown.
     if (event.envelope.name === 'ReviewAction') return seen;
     if (event.envelope.name === 'OrderApproval') this.#addDelayed(rules, event, name);
     else this.#spend(approval, event, seen, name);

@@ -1,7 +1,7 @@
 /**
- * Parses and validates the custodians' rules, which define who must approve an operator's sensitive actions
- * (docs/internals/formats/approvals.md, "Rules"). Rules are refused if the loss of one person's key would
- * make an action impossible to approve.
+ * Parses and validates the custodians' rules, which define the people (custodians) who must approve an
+ * operator's sensitive actions (docs/internals/formats/approvals.md, "Rules"). Rules are refused if the loss
+ * of one person's key would make an action impossible to approve.
  */
 
 import Type from 'typebox';
@@ -64,6 +64,7 @@ export function parseRules(text: string): Rules {
   return { people, actions, maxNoticeDelayDays, ...witnessRules(file) };
 }
 
+/** Validates the witnesses, the independent services that cosign the audit log, and how many must cosign. */
 function witnessRules({ witnesses, cosignatures }: Pick<Rules, 'witnesses' | 'cosignatures'>) {
   if (witnesses === undefined && cosignatures === undefined) return {};
   if (witnesses === undefined || cosignatures === undefined || cosignatures > witnesses.length)
@@ -89,6 +90,10 @@ function distinctPeople(people: readonly Person[]): readonly Person[] {
   });
 }
 
+/**
+ * Returns why an action's quorum is not acceptable, if it is not. `toChange` is the quorum for changing the
+ * rules.
+ */
 function quorumProblem(quorum: Quorum, people: readonly Person[], toChange: Quorum): string | undefined {
   const counts = Object.values(quorum);
   if (counts.length === 0 || counts.some((n) => n < 1))

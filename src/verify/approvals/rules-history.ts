@@ -1,6 +1,7 @@
 /**
  * Tracks which approval rules were in force at each point of an audit log. The *name* of a set of rules is
- * its hash, and the empty name means that the server had no custodians.
+ * its hash, and the empty name means that the server had no custodians (people who must approve an operator's
+ * sensitive actions).
  *
  * Signers state the rules under which they sign, so an attacker could cite invented rules that list only the
  * attacker. Rules therefore count only if the log put them in force.
@@ -8,8 +9,8 @@
  * A replay may begin in the middle of a server's life, because the account is younger than the server or its
  * first entries have expired. The first approved action then establishes the rules, and each later action
  * must agree with it or with a later `PutRules`. Until that first action, the rules come from the account's
- * digests (../log/account-digest.ts). Each digest states the rules at the time when it was written, which is
- * after its entries.
+ * digests (../log/account-digest.ts). A digest is a log entry that summarizes a range of the account's
+ * entries. Each digest states the rules at the time when it was written, which is after its entries.
  */
 import { hash } from 'node:crypto';
 import { DAY_MS } from '../../base/clock.ts';
@@ -20,7 +21,7 @@ import type { Rules } from './rules.ts';
 import { parseRules } from './rules-file.ts';
 
 export const hashOf = (value: object): string => hash('sha256', canonicalJson(value));
-/** This limit bounds the memory that a hostile log can take. */
+/** The most sets of rules to keep. This limit bounds the memory that a hostile log can take. */
 const TEXTS_MAX = 1000;
 
 /** The rules that a replay of the log has found so far. */
@@ -30,8 +31,8 @@ export class RulesHistory {
   /** The rules that have been in force, oldest first. */
   readonly enacted = new Set<string>();
   /**
-   * For each set of rules that a `PutRules` has replaced, the time of that, in milliseconds since the Unix
-   * epoch.
+   * For each set of rules that a `PutRules` has replaced, the time of the replacement, in milliseconds since
+   * the Unix epoch.
    */
   readonly replaced = new Map<string, number>();
   /** The rules that the digest before the current entries stated. */
@@ -61,8 +62,8 @@ export class RulesHistory {
   }
 
   /**
-   * Returns the known rules that were in force from the named ones on. If the named rules predate the replay,
-   * returns all known rules.
+   * Returns the known rules that were in force since the named rules took effect. If the named rules predate
+   * the replay, returns all known rules.
    */
   since(name: string): readonly Rules[] {
     const all = [...this.#stated.difference(this.enacted), ...this.enacted];
@@ -90,8 +91,8 @@ export class RulesHistory {
   }
 
   /**
-   * Returns whether the notice of an order can come at `time`, if the order was approved under the named
-   * rules.
+   * Returns whether a tenant's notice of a legal order may come at `time`, if the order was approved under
+   * the named rules.
    */
   allowsNotice(name: string, time: number): boolean {
     const days = Math.max(0, ...this.since(name).map(({ maxNoticeDelayDays }) => maxNoticeDelayDays));

@@ -48,8 +48,9 @@ export interface Rules {
   /** The longest delay of a tenant's notice of a legal order. With 0, notice is always immediate. */
   readonly maxNoticeDelayDays: number;
   /**
-   * `witnesses` and `cosignatures` are both present or both absent. An approved action waits until
-   * `cosignatures` of the witnesses have cosigned a checkpoint.
+   * `witnesses` and `cosignatures` are both present or both absent. Witnesses are independent services that
+   * cosign the audit log's checkpoints (its size and root hash). An approved action waits until
+   * `cosignatures` of them have cosigned a checkpoint.
    */
   readonly witnesses?: readonly Witness[];
   readonly cosignatures?: number;

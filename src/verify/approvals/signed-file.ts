@@ -1,7 +1,7 @@
 /**
  * Parses the JSON files that people sign for multi-party approval, and builds the text that their SSH
  * signatures cover (docs/internals/formats/approvals.md). A file is either a request for an action, or a
- * reviewer's finding on one.
+ * reviewer's finding (verdict) on an action. The *statement* is the part that describes the action.
  */
 
 import Type, { type Static, type TSchema } from 'typebox';
@@ -19,6 +19,7 @@ export interface SignedFile {
   readonly signatures: readonly string[];
 }
 
+/** The schema option that refuses unknown members. */
 export const closed = { additionalProperties: false } as const;
 const id = Type.String({ pattern: '^[0-9a-f-]{36}$' });
 const prose = Type.String({ minLength: 1, maxLength: 1000 });
@@ -76,7 +77,7 @@ export function parseDocument<Schema extends TSchema>(
 export const parseSignedFile = (text: string): SignedFile =>
   parseDocument(fileSchema, text, 'request or finding');
 
-/** Returns the namespace and the message of the file's signatures. */
+/** Returns the SSH signature namespace and the message of the file's signatures. */
 export const signedText = ({
   statement,
   finding,

@@ -2,6 +2,9 @@
  * Verifies that the right people signed a request for an operator's action, or a reviewer's finding on that
  * action. The server runs these checks before it acts, and a tenant repeats them on the audit log. Every
  * refusal is an ApprovalRefusedException.
+ *
+ * The *statement* is the signed description of the action. The *rules* list who may sign, and the *quorum* of
+ * approvals that each kind of action needs.
  */
 
 import { findSshSigner, sshFingerprint } from '../../base/crypto/ssh-signature.ts';

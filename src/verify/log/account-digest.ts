@@ -3,6 +3,9 @@
  * the audit log. A digest is itself an entry of the log. It has the count and the hash of one account's
  * entries in a range, and the hash of that account's previous digest (docs/internals/formats/log-tree.md,
  * "Digests").
+ *
+ * An entry consists of an *envelope*, a short JSON summary, and a *body* with the details. The hash of the
+ * envelope is the entry's *leaf hash* in the log's Merkle tree.
  */
 
 import { createHash } from 'node:crypto';
@@ -34,18 +37,18 @@ export type AccountDigest = {
   readonly journal?: JournalState;
 };
 
-/** The state of the server at the time when a digest was written. */
+/** The state of the audit log and of the approval rules at the time when a digest was written. */
 export type JournalState = {
   /** The index of the oldest entry that the audit log still had. */
   readonly first: number;
-  /** The hash of the custodians' rules; empty if there were none. */
+  /** The hash of the rules for multi-party approval, or empty if the server had no such rules. */
   readonly rules: string;
   readonly expiry?: Expiry;
 };
 
 /**
- * The last time that retention removed entries: at `time` (ISO 8601), those before `first` were older than
- * `days`.
+ * The last removal of expired entries. At `time` (ISO 8601), the entries before index `first` were removed,
+ * because they were more than `days` days old.
  */
 export type Expiry = { readonly first: number; readonly days: number; readonly time: string };
 
@@ -62,10 +65,11 @@ const SHARED = Buffer.from('"shared":');
  * (docs/internals/decisions/tenant-proofs.md). Digests do not cover other digests, which are chained instead.
  */
 export function isDigested(entry: WithEnvelope): boolean {
+  // A failed call is covered only if other accounts have copies of its event.
   if (envelopeIncludes(entry, FAILED) && !envelopeIncludes(entry, SHARED)) return false;
   if (!isOwnEvent(entry)) return true;
   const { name, account, resources } = parseEnvelope(entry);
-  // Logs of 0.4.0 and earlier have the second kind of event.
+  // `CounterSessionClosed` occurs only in logs of version 0.4.0 and earlier.
   if (name === ACCOUNT_DIGEST || name === 'CounterSessionClosed') return false;
   return resources.every((arn) => accountInArn(arn) === account);
 }

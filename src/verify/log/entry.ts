@@ -30,6 +30,10 @@ export type EventType = 'AwsApiCall' | 'AwsServiceEvent' | 'LockholmEvent';
 /** The statements that allowed a call, or why it was refused. */
 export type PolicyDecision = Refusal | Pick<Refusal, 'statements'>;
 
+/**
+ * One use of a KMS key: the key's ARN, and the id of its material. For a key in an HSM, `n` numbers the use
+ * within the HSM's `session`. Otherwise `n` is 0, except in logs of version 0.4.0 and earlier.
+ */
 export interface EnvelopeUse {
   readonly key: string;
   readonly material: string;
@@ -43,8 +47,10 @@ export interface Envelope {
   readonly body: string;
   readonly errorCode?: string;
   readonly id: string;
+  /** The fields that the envelope cannot hold in full, and that the body has instead. */
   readonly inBody?: readonly ('name' | 'resources' | 'uses')[];
   readonly name: string;
+  /** The API process that wrote the event. */
   readonly node: string;
   readonly readOnly: boolean;
   readonly region: string;
@@ -59,6 +65,7 @@ export interface Envelope {
   readonly time: string;
   readonly type: EventType;
   readonly uses: readonly EnvelopeUse[];
+  /** The version of the format. */
   readonly v: number;
 }
 
@@ -148,7 +155,7 @@ const OWN_TYPE = Buffer.from('"type":"LockholmEvent"');
  * faster without the leading quote.
  */
 const OWN_WORD = Buffer.from('LockholmEvent');
-/** Whether an event has the type LockholmEvent. */
+/** Whether an event has the type LockholmEvent, which marks events that have no equivalent on AWS. */
 export const isOwnEvent = (event: { readonly envelope: Uint8Array }): boolean =>
   envelopeIncludes(event, OWN_WORD) && envelopeIncludes(event, OWN_TYPE);
 
@@ -160,12 +167,13 @@ export const JOURNAL_GAP = 'JournalGap';
 
 export const ENTRY_LOST = 'EntryLost';
 const LOST_NAME = Buffer.from(`"name":"${ENTRY_LOST}"`);
-/** Whether this entry is a placeholder that a repair put in place of a damaged one. */
+/** Whether this entry is a placeholder that a repair put in place of a damaged entry. */
 export const isLostEntry = (event: { readonly envelope: Uint8Array }): boolean =>
   isOwnEvent(event) && envelopeIncludes(event, LOST_NAME);
 
 /**
- * The keys of a body are sorted and quotes in values are escaped, so the last match is the caller's identity.
+ * The start of the caller's identity in a body. The keys of a body are sorted and quotes in values are
+ * escaped, so the last match is the caller's identity.
  */
 const ACCESS_KEY_FIELD = Buffer.from('"userIdentity":{"accessKeyId":"');
 const PRINCIPAL_FIELD = Buffer.from('"principalId":"');

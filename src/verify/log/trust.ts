@@ -6,10 +6,13 @@ import type { VerifierKey } from '../../base/tlog/note.ts';
  */
 export interface Trust {
   /**
-   * The log's key. If it is undefined, a check uses the key that the last check saved, or else the key in the
-   * evidence.
+   * The key with which the server signs its audit log. If it is undefined, a check uses the key that the last
+   * check saved, or else the key in the evidence.
    */
   readonly key: VerifierKey | undefined;
-  /** The witnesses that must all have cosigned the checkpoint. */
+  /**
+   * The keys of the witnesses (independent services) that must all have cosigned the log's checkpoint, the
+   * signed statement of its size and root hash.
+   */
   readonly witnesses: readonly VerifierKey[];
 }

@@ -1,6 +1,9 @@
 /**
  * The operator's check of the whole audit log. It compares every stored entry with its leaf in the log's
  * Merkle tree, in constant memory. A tile is a stored group of the tree's hashes.
+ *
+ * An entry consists of an *envelope*, whose hash is the leaf, and a *body* with the details, which may have
+ * been erased. *Retention* is the removal of expired entries from the start of the log.
  */
 
 import { hash } from 'node:crypto';
@@ -35,7 +38,7 @@ export interface VerifiedEntries {
   readonly lost: number;
   /** The times of the first and the last entry that was checked, in milliseconds since the Unix epoch. */
   readonly times: readonly [number, number] | undefined;
-  /** Entries after the end of the tree. */
+  /** Entries that are not in the tree yet, and so were not checked. */
   readonly later: number;
 }
 

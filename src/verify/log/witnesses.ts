@@ -1,6 +1,7 @@
 /**
  * Validates the list of witnesses, and checks their cosignatures. A witness is an independent service that
- * cosigns the audit log's checkpoints, so that a server cannot show different logs to different readers.
+ * cosigns the audit log's checkpoints (signed statements of its size and root hash), so that a server cannot
+ * show different logs to different readers.
  */
 import { TlogError } from '../../base/tlog/error.ts';
 import { findCosignature, type Note, parseVerifierKey, type VerifierKey } from '../../base/tlog/note.ts';
@@ -8,7 +9,7 @@ import { findCosignature, type Note, parseVerifierKey, type VerifierKey } from '
 export interface Witness {
   /** Its verifier key, `NAME+ID+KEY`. */
   readonly key: string;
-  /** The URL before `/add-checkpoint`. */
+  /** Its base URL, to which `/add-checkpoint` is appended. */
   readonly url: string;
 }
 

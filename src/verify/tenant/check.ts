@@ -6,6 +6,10 @@
  * witnesses, and that the log extends the checkpoint saved by the last check. It recomputes the account's
  * chain of digests to show that no entry was withheld or changed (digest-chain.ts), and proves that the last
  * digest is in the log's Merkle tree. It also verifies the approvals of the operator's actions.
+ *
+ * A *checkpoint* is the server's signed statement of the log's size and root hash, and *witnesses* are
+ * independent services that cosign it. A *digest* is a log entry with the count and the hash of the account's
+ * entries in a range. The *head* is the first record of the evidence.
  */
 import { isObject } from '../../base/text/json.ts';
 import { type Checkpoint, openCheckpoint } from '../../base/tlog/checkpoint.ts';
@@ -51,17 +55,17 @@ export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['count
   readonly earlier: 'checked' | Expiry | undefined;
   readonly acceptedLoss: string | undefined;
   /**
-   * Whether the server reports that it refuses some of the account's database rows. Earlier versions reported
-   * this only in the evidence's first record, which no proof covers.
+   * Whether the server reports that it refuses some of the account's database rows, because they contradict
+   * the audit log. Earlier versions reported this only in the evidence's first record, which no proof covers.
    */
   readonly hasRefusedRows: boolean;
-  /** What the operator has done since the saved check, or in the whole log if there is none. */
+  /** What the operator has done since the saved check, or in the whole log if no check was saved. */
   readonly actions: readonly OperatorAction[];
   /** For each event name, the number of actions that `actions` omits. */
   readonly unlistedActions: Readonly<Record<string, number>>;
   /**
-   * Whether the custodians' rules differ from those at the saved check. A restore can change them without a
-   * log entry.
+   * Whether the rules for multi-party approval differ from those at the saved check. A restore can change
+   * them without a log entry.
    */
   readonly hasNewRules: boolean;
   readonly saved: Saved;
@@ -122,7 +126,8 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
     ...chain.gaps.map(
       ({ from, to }) => `The server has recorded a gap: calls from ${from} to ${to} may be missing.`,
     ),
-    // With a saved state, a new log has already failed a check and been accepted.
+    // Report restores only at a first check. With a saved state, a restore has already failed a check and
+    // been accepted.
     ...(expected.saved || expected.acceptsLoss ? [] : describeNewLogs(chain.tally)),
     ...approvals.end(expected.acceptsLoss),
   ];
@@ -203,7 +208,9 @@ function explainBeginning(
   { missingBefore, isLinked, hasSkipped }: DigestChain,
   journal: JournalState | undefined,
 ): Verified['earlier'] | 'unexplained' {
-  // Earlier versions raised `First` for `--new`, and their digests have no `journal`.
+  // `First` is the index before which the server claims that entries have expired, and `From` is the index
+  // before which `--new` left entries out. Earlier versions raised `First` instead of sending `From`, and
+  // their digests lack `journal`, the logged state of the audit log.
   const leftOut = From ?? First;
   if (journal !== undefined && From !== undefined && First > journal.first)
     throw mismatch(

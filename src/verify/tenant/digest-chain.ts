@@ -5,6 +5,10 @@
  * a range, and the hash of the previous digest (../log/account-digest.ts). This file recomputes each digest
  * from the entries that the server supplied, in constant memory, so a withheld or changed entry causes a
  * mismatch.
+ *
+ * The *evidence* is what the server supplies, and its first record is the *head*. A check begins with a
+ * logged call that has a random *nonce*, which shows that the evidence is fresh. An entry has an *envelope*,
+ * whose hash is its *leaf* in the log's Merkle tree, and a *body* with the details.
  */
 import { createHash, type Hash, hash } from 'node:crypto';
 import { TlogError } from '../../base/tlog/error.ts';
@@ -22,7 +26,7 @@ export interface Tally {
   orders: number;
   /** The entries without a body, because it may name resources of other accounts. */
   withoutBody: number;
-  /** When the operator last accepted rows that contradicted the audit log. */
+  /** When the operator last accepted database rows that contradicted the audit log. */
   rowsAccepted?: string | undefined;
   /** When the operator last accepted an audit log that may contradict its checkpoints. */
   logAccepted?: string | undefined;
@@ -30,11 +34,13 @@ export interface Tally {
   restored?: string | undefined;
   /** The time of the recovery point that the server was last restored to. */
   restoredTo?: string | undefined;
+  /** The time of the first entry. */
   since?: string | undefined;
   /** The time of the last call with a nonce, which begins a check. */
   until?: string | undefined;
 }
 
+/** The digest whose entries are being read. `sum` is the running hash of those entries. */
 interface OpenDigest extends AccountDigest {
   readonly index: number;
   readonly name: string;
@@ -189,7 +195,8 @@ export class DigestChain {
   }
 
   #close({ name, from, to, start, count, hash: expected, journal, sum, given, leaf }: OpenDigest): void {
-    // Retention removes a prefix, so a digest can lack its entries only if all digests before it do.
+    // Accept a digest without its entries if they have expired or were left out. Only a prefix of the log can
+    // be missing, so all digests before it must lack their entries too.
     if (given === 0 && count > 0 && this.tally.entries === 0 && (start ?? from) < beginOf(this.#head)) {
       // Without `start`, the entries can be far younger than `from`, so all of them must have expired.
       this.missingBefore = start === undefined ? to : start + 1;

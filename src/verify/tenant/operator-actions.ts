@@ -1,8 +1,9 @@
 /**
  * Collects what the operator has done since a tenant's last check, so that the tenant learns of it in time.
  *
- * Every event of the type LockholmEvent counts, unless it is listed here as routine. A new kind of action is
- * therefore reported without a change to this file, also by a client that is older than the server.
+ * Every event of the type LockholmEvent (an event with no equivalent on AWS) counts, unless it is listed here
+ * as routine. A new kind of action is therefore reported without a change to this file, also by a client that
+ * is older than the server.
  */
 import type { JsonObject } from '../../base/text/json.ts';
 import type { ApprovedAction, Review } from '../approvals/actions.ts';
@@ -31,7 +32,10 @@ export interface OperatorAction {
   /** The event's input, output and further data. Empty if its body was left out. */
   readonly details: JsonObject;
   readonly approval?: Pick<ApprovedAction, 'statement' | 'approvers'>;
-  /** The review of `approval`. A delayed notice of an order shows both for the first time. */
+  /**
+   * The review of `approval`. If a tenant is notified of a legal order only after a delay, that event has
+   * both the approval and the review.
+   */
   readonly review?: Review;
 }
 
@@ -51,7 +55,7 @@ export class OperatorActions {
     const kind = `${approval ? 'approved' : 'alone'} ${name}`;
     const count = (this.#counts.get(kind) ?? 0) + 1;
     this.#counts.set(kind, count);
-    // The replay of approvals has checked the form of both.
+    // The cast is safe, because ../approvals/replay.ts has validated the approval and the review.
     const signed = (approval ? { approval, review } : {}) as Pick<OperatorAction, 'approval' | 'review'>;
     if (count <= LISTED_MAX[PER_ITEM.includes(name) ? 'perItem' : 'other'])
       this.listed.push({ time, name, resources: body?.resources ?? resources, details, ...signed });

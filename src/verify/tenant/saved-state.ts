@@ -8,9 +8,16 @@ import { replaySchema } from '../approvals/saved-replay.ts';
 export const savedSchema = Type.Object({
   v: Type.Literal(1),
   account: Type.String(),
+  /** The public key that signs the log. */
   key: Type.String(),
+  /** The signed checkpoint (the log's size and root hash) that the check verified. */
   note: Type.String(),
+  /**
+   * The hash of the account's last digest (an entry that summarizes its earlier entries), and the index at
+   * which that digest's range ends.
+   */
   digest: Type.Object({ leaf: Type.String(), to: Type.Integer() }),
+  /** The state of the check of multi-party approvals. Earlier versions did not save it. */
   replay: Type.Optional(replaySchema),
 });
 export type Saved = Static<typeof savedSchema>;

@@ -1,7 +1,8 @@
 /**
- * Converts key material that a test supplies for a new KMS key, which only a `--dev` server allows.
- * LocalStack accepts more sizes and encodings than a KMS import does, so such material is first converted to
- * an importable form. The material is not secret, so copies of it are not erased.
+ * Converts key material that a test supplies for a new KMS key, which only a `--dev` server allows. Such
+ * tests are often written for LocalStack, which accepts more sizes and encodings than a KMS import does, so
+ * such material is first converted to an importable form. The material is not secret, so copies of it are not
+ * erased.
  */
 import { createPrivateKey, hash } from 'node:crypto';
 import type { SupportedFamily } from '../../../base/aws/key-specs.ts';

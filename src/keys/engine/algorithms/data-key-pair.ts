@@ -14,7 +14,10 @@ import type { SymmetricCipher } from './symmetric/cipher.ts';
 const FAMILIES: readonly string[] = ['rsa', 'ecc', 'ml-kem'];
 const NOTHING = Buffer.alloc(0);
 
-/** Returns the handler that generates RSA, ECC and ML-KEM data key pairs. It refuses other specs. */
+/**
+ * Returns the handler that generates RSA, ECC and ML-KEM data key pairs. It refuses other specs. `open`
+ * decrypts the stored material of the symmetric key.
+ */
 export const dataKeyPairUses = (
   open: OpenToken,
   cipher: SymmetricCipher,

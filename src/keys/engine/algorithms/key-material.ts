@@ -8,9 +8,10 @@ import { parseAccountId, parseKeyId, parseRegion } from '../../../base/ids.ts';
 import type { Binding } from '../protocol/binding.ts';
 import { EngineError } from '../protocol/messages.ts';
 
-/** A row of the table of key specs, for a spec that Lockholm supports. */
+/** The properties of a key spec that Lockholm supports, such as its family and size. */
 export type SupportedRow = NonNullable<ReturnType<typeof supportedSpec>>;
 
+/** The prefix of a multi-Region key's id. */
 const MULTI_REGION = 'mrk-';
 /** The origins whose keys have material in the engine. */
 const ORIGINS = ['AWS_KMS', 'EXTERNAL', 'EXTERNAL_KEY_STORE'];
@@ -22,7 +23,8 @@ const ORIGINS = ['AWS_KMS', 'EXTERNAL', 'EXTERNAL_KEY_STORE'];
 export function newMaterialSpec(binding: Binding, origin: 'AWS_KMS' | 'EXTERNAL'): SupportedRow {
   const spec = keySpecOf(binding);
   if (binding.materialId !== '') throw new EngineError('refused', 'new material has no id yet');
-  // A key in an external key store has generated material too, for its inner encryption.
+  // A key in an external key store has generated material too, because data is encrypted in the engine before
+  // the external key encrypts it again.
   const source = binding.origin === 'EXTERNAL_KEY_STORE' ? 'AWS_KMS' : binding.origin;
   if (source !== origin || !spec.origins.some((each) => each === binding.origin))
     throw new EngineError('refused', 'the origin does not allow this operation');

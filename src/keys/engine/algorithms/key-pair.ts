@@ -1,6 +1,9 @@
 /**
  * Parses, exports and imports asymmetric key material. Only the private key is stored, as PKCS #8 (RFC 5958)
  * in DER. The public key is derived from it.
+ *
+ * A *token* is key material as the server stores it, in encrypted form. An `OpenedToken` has the decrypted
+ * material and its *binding*, which names the KMS key with its spec and usage.
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
@@ -50,7 +53,7 @@ export const publicBytes = (key: KeyObject): Buffer => key.export({ format: 'der
 /**
  * Validates and re-encodes an imported key pair, because PKCS #8 has optional members and equal keys must get
  * the same material id. Returns undefined if the key does not parse, `fits` rejects it, or it is invalid.
- * A reimport is not validated: see `Family.import`.
+ * A reimport is not validated, because an earlier version may have accepted the key.
  */
 export function importKeyPair(
   der: Buffer,

@@ -24,7 +24,10 @@ const signers: Readonly<Record<FamilyWith<'SIGN_VERIFY'>, Signer>> = {
 /** KMS API reference, "Sign": 1 to 4,096 bytes. */
 const MAX_MESSAGE = 4096;
 
-/** Returns the signature handlers. `publicKey` works for any key pair. */
+/**
+ * Returns the signature handlers. `publicKey` works for any key pair. `open` decrypts a token (stored key
+ * material).
+ */
 export const signatureUses = (open: OpenToken): Handlers<'sign' | 'verify' | 'publicKey'> => ({
   async sign(request) {
     const token = open(request);
@@ -38,6 +41,7 @@ export const signatureUses = (open: OpenToken): Handlers<'sign' | 'verify' | 'pu
   },
   publicKey(request) {
     const token = open(request);
+    // Throws unless the token holds the material of a KMS key.
     keySpecOf(token.binding);
     if (!isKeyPair(token.binding.keySpec as KeySpec))
       throw new EngineError('refused', 'the key has no public key');

@@ -9,7 +9,10 @@ import type { KeyPair } from './key-pair.ts';
 export interface SigningInput {
   readonly algorithm: string;
   readonly type: string;
-  /** The message itself if `type` is RAW, otherwise its digest or external `mu`. */
+  /**
+   * The message itself if `type` is RAW, otherwise its digest or, for ML-DSA, its external `mu` (the hash of
+   * public key and message).
+   */
   readonly message: Uint8Array;
 }
 
@@ -34,7 +37,7 @@ export const signOnPool: (
   message: Uint8Array,
   key: KeyObject | SignKeyObjectInput,
 ) => Promise<Buffer> = promisify(sign);
-/** Verifies on the thread pool. See `signOnPool`. */
+/** Verifies on the thread pool. `hash` is null if the algorithm defines its own. */
 export const verifyOnPool: (
   hash: string | null,
   message: Uint8Array,

@@ -2,6 +2,9 @@
  * The request handlers of the fast lane, one of the two engine processes that hold key material. This lane
  * does symmetric cryptography and authenticates database rows. Every handler is synchronous.
  * protocol/messages.ts documents the requests.
+ *
+ * A *token* is a stored, encrypted secret, and its *binding* states what the secret belongs to. The *domain
+ * state* has the server's internal keys, such as the row key that authenticates database rows.
  */
 import { createSecretKey } from 'node:crypto';
 import { randomBytes } from '../../../base/crypto/random.ts';
@@ -20,6 +23,7 @@ import { generateRandom } from '../random.ts';
 import { rowIsAuthentic, rowMac, writerKey } from '../rows.ts';
 import type { Handlers } from './lane.ts';
 
+/** The size in bytes of the nonce of a wrapped S3 data key. */
 const DATA_KEY_NONCE = 16;
 
 /**

@@ -4,7 +4,7 @@
  * internal keys. protocol/messages.ts documents the requests.
  *
  * To *seal* a secret here is to encrypt it into a token, the form in which the server stores it
- * (../tokens.ts).
+ * (../tokens.ts). A token's *binding* states what the secret belongs to.
  */
 import { createPrivateKey } from 'node:crypto';
 import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
@@ -36,7 +36,8 @@ import { openToken, readBinding, sealToken } from '../tokens.ts';
 import type { Handlers } from './lane.ts';
 
 /**
- * Sends a domain state to the other engine. Resolves when that engine has it, or at once if there is none.
+ * Sends a domain state to the other engine. Resolves when that engine has it, or at once if it is not
+ * connected.
  */
 export type PushDomain = (blob: Buffer) => Promise<void>;
 
@@ -50,7 +51,9 @@ export function slowLane(
   const cipher = new SymmetricCipher();
   const seal = (kind: TokenKind, binding: Uint8Array, secret: Buffer): Buffer =>
     sealToken(domain.state.current, kind, binding, secret, randomBytes(GCM_NONCE_SIZE));
-  /** Throws `sealed` early, before the request is validated. */
+  /**
+   * Throws `sealed` if no domain state is loaded. Handlers call it early, before the request is validated.
+   */
   const needState = (): DomainState => domain.state;
   /** Seals the material into a token, computes its id and fingerprint, and erases it. */
   const sealMaterial = (binding: Binding, material: Buffer, known?: readonly string[]) => {
@@ -163,6 +166,7 @@ export function slowLane(
       if (material !== found) found.fill(0);
       if (material === undefined) throw incorrect(found, 'the material is not a key of this spec');
       const id = materialIdIn(domain.state, binding.keyId, material, request.known);
+      // A reimport (`existing`) must supply material that the key has had, and any other import must not.
       if (request.known.includes(id) !== request.existing)
         throw incorrect(material, 'the material is not the one expected');
       return sealMaterial(binding, material, request.known);
@@ -211,6 +215,7 @@ function unwrapMaterial(domain: Domain, request: RequestOf<'importMaterial'>, ma
   return found;
 }
 
+/** Erases rejected material, and returns the error to throw. */
 function incorrect(material: Buffer, why: string): EngineError {
   material.fill(0);
   return new EngineError('incorrect-material', why);

@@ -20,8 +20,8 @@ export const tokenKinds = [
 export type TokenKind = (typeof tokenKinds)[number];
 
 /**
- * The members of the domain state that are keys. Like token kinds, each needs an entry in
- * server/custody/records/inventory.ts.
+ * The members of the domain state (the server's internal keys and their metadata) that are keys. Like token
+ * kinds, each needs an entry in server/custody/records/inventory.ts.
  */
 export type DomainSecret = Exclude<
   keyof DomainState,
@@ -36,7 +36,10 @@ export interface Binding {
   readonly region: string;
   /** KMS key id, access key id, or custom key store id. */
   readonly keyId: string;
-  /** 64 hexadecimal digits, or empty. For an import key it is the SHA-256 of its public key (SPKI, DER). */
+  /**
+   * 64 hexadecimal digits, or empty. For an import key (the key pair under which a client wraps material for
+   * import) it is the SHA-256 of its public key (SPKI, DER).
+   */
   readonly materialId: string;
   /** The key spec. For an import key it is the wrapping key spec. */
   readonly keySpec: string;

@@ -24,8 +24,8 @@ const NONCE_SIZE = 16;
 export const NAME_SIZE = HEADER_SIZE - NONCE_SIZE;
 const TAG_SIZE = 16;
 /**
- * The prefix of the context of every ciphertext that the XKS proxy creates. No encoded encryption context
- * begins with it (docs/internals/formats/xks-ciphertext.md).
+ * The prefix of the context of every ciphertext that Lockholm creates as an external key store (XKS) proxy.
+ * No encoded encryption context begins with it (docs/internals/formats/xks-ciphertext.md).
  */
 export const XKS_CONTEXT = Buffer.from('\xff\xff\xff\xfflockholm/xks/1\0', 'latin1');
 

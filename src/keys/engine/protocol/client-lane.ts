@@ -1,6 +1,9 @@
 /**
  * The API process's connection to one of the two engines, the processes that hold key material. A call stays
  * pending until its reply or its deadline, and is resent if the socket pair is replaced.
+ *
+ * Each connection begins with a `hello`. Its reply says whether the engine is *sealed*, that is, still lacks
+ * the *domain state* (the server's internal keys).
  */
 import type { Socket } from 'node:net';
 import { repeat } from '../../../base/scheduling/repeat.ts';
@@ -46,8 +49,11 @@ interface Pending {
 const table = messages as unknown as Readonly<Record<MessageName, Message>>;
 /** Messages that a sealed engine answers. Others are held back while a domain state is expected. */
 const needsNoDomain: ReadonlySet<MessageName> = new Set(['createDomain', 'loadDomain', 'random']);
+/** The request id that is reserved for `hello`. */
 const HELLO_ID = 0;
+/** How often `hello` is repeated while the engine is sealed. */
 const GREET_AGAIN_MS = 10;
+/** How often pending calls are checked for missed deadlines. */
 const SWEEP_MS = 100;
 
 /** Matches replies to calls. A call fails as `unavailable` if it exceeds one of the `LaneLimits`. */

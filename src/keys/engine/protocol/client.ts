@@ -2,6 +2,9 @@
  * The API process's client for the two engines, the sandboxed processes that hold key material. Calls wait
  * while an engine restarts and are resent on the new socket pair. Calls without a reply by their deadline
  * fail as `unavailable`.
+ *
+ * Each engine is a *lane*: `fast` for symmetric cryptography, and `slow` for the rest. An engine is *sealed*
+ * until it has loaded the *domain state*, the server's internal keys.
  */
 import type { Socket } from 'node:net';
 import { supportedSpec } from '../../../base/aws/key-specs.ts';
@@ -46,8 +49,10 @@ const GENERATED_AT_ONCE = 2;
  * SDKs wait.
  */
 const GENERATION_DEADLINES = 4;
+/** The limit of other concurrent calls to the slow lane that belong to an account. */
 const SLOW_AT_ONCE = 16;
 
+/** A request about one stored secret. Its encoded `binding` names the secret's account and key spec. */
 interface Bound {
   readonly binding: Uint8Array;
   readonly keyPairSpec?: string;
@@ -104,6 +109,7 @@ export class EngineClient implements Engine {
     return this.#lanes[lane].call(name, request);
   }
 
+  /** Queues a call to the slow lane, so that accounts take turns. */
   #callInTurn(name: MessageName, request: Bound): Promise<unknown> {
     const { deadlineMs = DEADLINE_MS } = this.#options;
     const due = performance.now() + deadlineMs;

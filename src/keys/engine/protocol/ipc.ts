@@ -6,7 +6,7 @@
 export const lanes = ['fast', 'slow'] as const;
 /**
  * Identifies one of the two engines. The `fast` lane does symmetric cryptography. The `slow` lane uses key
- * pairs, generates keys and changes the domain state.
+ * pairs, generates keys and changes the server's internal keys.
  */
 export type Lane = (typeof lanes)[number];
 
@@ -16,7 +16,7 @@ export const RECORD_USES = '--record-uses';
 /** The period over which the uses of a key are totalled. */
 export const MINUTE_MS = 60_000;
 
-/** A key as it appears in a key host's record of key uses. */
+/** A key as it appears in the record of key uses that a key host (a separate machine for keys) keeps. */
 export interface RecordedKey {
   readonly name: string;
   readonly keySpec: string;
@@ -39,8 +39,9 @@ export type UseEntry = { readonly key: RecordedKey; readonly time: number } & (
 export type StoreUses = (entries: readonly UseEntry[]) => Promise<void>;
 
 /**
- * A message from the supervisor. `front` and `peer` carry the engine's end of a new socket pair. `ping` is
- * answered with `pong`, and `flush` with `flushed`. `stored` answers `uses`.
+ * A message from the supervisor. `front` and `peer` carry the engine's end of a new socket pair to the API
+ * process and to the other engine, respectively. `ping` is answered with `pong`, and `flush` with `flushed`.
+ * `stored` answers `uses`.
  */
 export type ToEngine =
   | { readonly type: 'front' | 'peer' | 'ping' | 'flush' }

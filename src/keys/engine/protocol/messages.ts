@@ -8,7 +8,9 @@
  *
  * A `token` is a stored, encrypted secret, and its `binding` states what it belongs to (binding.ts). The
  * engine refuses a token that was created with another binding. The *domain state* has the keys that encrypt
- * tokens (../domain-state.ts).
+ * tokens (../domain-state.ts), the *row key* that authenticates database rows, and the *session keys* behind
+ * STS sessions. Its *epoch* is its version number. Each engine is a *lane*: `fast` for symmetric
+ * cryptography, and `slow` for the rest.
  *
  * A server and its key host exchange these messages too, so a change of their layout needs a new version of
  * that protocol (docs/internals/formats/key-host.md).
@@ -32,6 +34,7 @@ import { withCounter, withSession, withUncounted } from './retired-fields.ts';
 
 const empty = struct({});
 const row = { table: text, id: text, version: u64, content: bytes } as const;
+/** The fields of a request that uses one stored secret. */
 const bound = { binding: bytes, token: bytes } as const;
 /**
  * If a request has a `recipient`, an RSA public key (SubjectPublicKeyInfo, DER), the secret in the reply is
@@ -39,6 +42,9 @@ const bound = { binding: bytes, token: bytes } as const;
  */
 const forRecipient = { recipient: optional(bytes) } as const;
 
+/**
+ * Declares a message. `withCounter`, `withUncounted` and `withSession` add obsolete fields for compatibility.
+ */
 const define = <const Code extends number, Lane extends 'fast' | 'slow' | 'both', Request, Reply>(
   code: Code,
   lane: Lane,
@@ -98,8 +104,8 @@ export const messages = {
     struct({ valid: list(flag) }),
   ),
   /**
-   * Returns the key that authenticates the batches of one writer of the audit log. During a rotation of the
-   * seal, the writer's former key follows it.
+   * Returns the key that authenticates the batches of events that one writer appends to the audit log. During
+   * a rotation of the seal, the writer's former key follows it.
    */
   writerKeys: define(22, 'fast', struct({ name: text }), struct({ keys: list(bytes) })),
   /** Derives the SigV4 signing key for one day. `date` is YYYYMMDD. */
@@ -176,7 +182,7 @@ export const messages = {
     struct({ ...bound, algorithm: text, plaintext: bytes }),
     withCounter(struct({ ciphertext: bytes })),
   ),
-  /** `check` has the same meaning as in `decrypt`. */
+  /** Decrypts with an RSA key. With `check` (a dry run), the reply has no plaintext. */
   rsaDecrypt: define(
     74,
     'slow',
@@ -243,15 +249,15 @@ export const messages = {
 
   // Slow lane: generation, and the domain state, which only this lane changes.
   /**
-   * Proposes the sealed domain state of epoch 1. It takes effect through loadDomain once the API process has
-   * stored it. `dev` permanently marks the data folder as created with `--dev`.
+   * Proposes the encrypted domain state of epoch 1. It takes effect through loadDomain once the API process
+   * has stored it. `dev` permanently marks the data folder as created with `--dev`.
    */
   createDomain: define(30, 'slow', struct({ dev: flag }), struct({ blob: bytes, epoch: u64 })),
   /** Loads a stored state of the current epoch or a later one, and pushes it to the fast lane. */
   loadDomain: define(31, 'slow', struct({ blob: bytes }), struct({ epoch: u64 })),
   /**
    * Proposes a state with a new current domain key. The state has the next epoch, or `minimumEpoch` if that
-   * is later, so that a restored store continues after the last epoch in the audit log. It takes effect
+   * is later, so that a restored database continues after the last epoch in the audit log. It takes effect
    * through loadDomain.
    */
   rotateDomainKey: define(
@@ -264,7 +270,7 @@ export const messages = {
   retireDomainKeys: define(33, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
   /** Proposes a state whose only session key is a new one, which ends all STS sessions. */
   revokeSessions: define(35, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
-  /** Proposes a state with a higher serial number of the custodians' rules. */
+  /** Proposes a state with a higher serial number of the rules for multi-party approval. */
   sealRules: define(36, 'slow', struct({ serial: u32 }), struct({ blob: bytes, epoch: u64 })),
   /** Proposes a state with new domain, row and session keys. The former row key still verifies rows. */
   beginSealRotation: define(37, 'slow', struct({ generation: u32 }), struct({ blob: bytes, epoch: u64 })),
@@ -279,7 +285,7 @@ export const messages = {
       epoch: u64,
       domainKeys: list(struct({ id: u32, created: u64 })),
       currentDomainKey: u32,
-      /** The current one comes first. */
+      /** The current session key comes first. */
       sessionKeys: list(struct({ id: u64, created: u64 })),
       dev: flag,
       rulesSerial: u32,
@@ -309,7 +315,7 @@ export const messages = {
   createAccessKey: define(41, 'slow', struct({ binding: bytes }), struct({ token: bytes, secret: text })),
   /** Generates a password for a key store's login to its cluster, and returns it only as a token. */
   createStoreCredential: define(45, 'slow', struct({ binding: bytes }), struct({ token: bytes })),
-  /** Seals the password that a tenant supplied for a key store. */
+  /** Encrypts into a token the password that a tenant supplied for a key store. */
   sealStoreCredential: define(
     46,
     'slow',
@@ -322,8 +328,9 @@ export const messages = {
    */
   openStoreCredential: define(47, 'slow', struct(bound), struct({ password: text })),
   /**
-   * Generates an import key. `binding` is of kind import-key with an empty material id; the reply's SHA-256
-   * of the public key (SPKI, DER) completes it. The private key is returned only as a token.
+   * Generates an import key, the RSA key pair under which a client wraps key material. `binding` is of kind
+   * import-key with an empty material id; the reply's SHA-256 of the public key (SPKI, DER) completes it. The
+   * private key is returned only as a token.
    */
   createImportKey: define(
     43,

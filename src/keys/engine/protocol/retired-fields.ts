@@ -7,6 +7,7 @@
  */
 import { type Field, flag, optional, text, u64 } from '../../../base/wire/codec.ts';
 
+/** Returns a function that appends an obsolete field, with the value `constant`, to a message. */
 const followedBy =
   <Retired>(retired: Field<Retired>, constant: Retired) =>
   <T>(fields: Field<T>): Field<T> => ({

@@ -4,7 +4,7 @@
  */
 const DOMAIN_KEY_AT = 2;
 
-/** Returns the id of the domain key that encrypts the token. */
+/** Returns the id of the domain key, the server's internal key that encrypts the token. */
 export function domainKeyOf(token: Uint8Array): number {
   return new DataView(token.buffer, token.byteOffset, token.byteLength).getUint32(DOMAIN_KEY_AT);
 }

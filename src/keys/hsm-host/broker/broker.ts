@@ -21,12 +21,15 @@ interface Login {
 /** The token is opened at most this often, so that failing calls do not flood it with logins. */
 const REOPEN_MS = 500;
 
+/** The PKCS #11 mechanisms that a token must offer. */
 const NEEDED = ['AES_CBC', 'AES_KEY_GEN'] as const;
 
-/** Serves protocol/broker-messages.ts. */
+/** Serves the requests of keys/hsm/protocol/broker-messages.ts for one token. */
 export class Broker {
   readonly #settings: TokenSettings;
-  /** The reason for each refused PIN. */
+  /**
+   * The reason for each refused PIN. Such a PIN is not tried again automatically, because the token may lock.
+   */
   readonly #refused = new Map<string, string>();
   #token: Pkcs11Token | undefined;
   #login: Login | undefined;
@@ -55,6 +58,7 @@ export class Broker {
         })),
       login: ({ pin: given, isEntered }) => {
         pin = given;
+        // A person has just entered the PIN, so try it even if it was refused before.
         if (isEntered) {
           this.#refused.delete(pin);
           this.#failure = undefined;

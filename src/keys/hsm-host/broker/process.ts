@@ -1,4 +1,7 @@
-/** Starts and supervises a broker (main.ts), the child process that loads a vendor's PKCS #11 module. */
+/**
+ * Starts and supervises a broker (main.ts), the child process that loads the PKCS #11 module of a hardware
+ * HSM.
+ */
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { defaultBackoff } from '../../../base/processes/backoff.ts';

@@ -1,7 +1,8 @@
 /**
- * Creates and decrypts HSM backups (docs/internals/formats/hsm-store.md, "Backup"). A backup has all
- * replicated objects except the member list. It is encrypted under a new key, which is wrapped for the same
- * credentials as the key of the HSM's store.
+ * Creates and decrypts HSM backups (docs/internals/formats/hsm-store.md, "Backup"). A backup has all objects
+ * that the cluster's HSMs share, such as users and keys, except the list of those HSMs (the members). It is
+ * encrypted under a new key, which is wrapped for the same credentials as the key that encrypts the HSM's
+ * files.
  *
  * Deletion markers are left out, because a restored cluster has no other members that could bring a deleted
  * object back.
@@ -19,7 +20,10 @@ import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import { type BackupHeader, formatBackupHeader, readBackupHeader } from './header.ts';
 
 export const MAX_BACKUP = 64 * 1024 * 1024;
-/** The maximum length of a list in a frame (docs/internals/formats/engine-frames.md). */
+/**
+ * The most objects in a backup, which is the longest list that the encoding allows
+ * (docs/internals/formats/engine-frames.md).
+ */
 const MAX_OBJECTS = 100_000;
 const sealedForm = struct({ nonce: bytes, sealed: bytes });
 

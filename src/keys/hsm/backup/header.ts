@@ -27,6 +27,7 @@ const header = struct({
   clusterCertificate: text,
   wraps: list(struct({ kind: u8, data: bytes })),
 });
+/** The fields of the header that the MAC covers. */
 type Signed = FieldType<typeof header>;
 
 export interface BackupHeader extends Signed {
@@ -90,7 +91,7 @@ export function originOfBackup(start: Buffer): Pick<Signed, 'clusterId' | 'clust
   return whole && header.read(new Reader(whole, MAGIC.length));
 }
 
-/** Whether the header belongs to a backup under this key. */
+/** Whether the header has a valid MAC for this backup key. */
 export function isHeaderAuthentic({ mac, ...signed }: BackupHeader, key: KeyObject): boolean {
   const expected = macOf(signed, key);
   return mac.length === expected.length && timingSafeEqual(mac, expected);

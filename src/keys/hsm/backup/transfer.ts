@@ -1,4 +1,4 @@
-/** Passes backups between HSM and host in parts, because a backup is larger than a frame. */
+/** Passes backups between HSM and host in parts, because a backup is larger than one message may be. */
 import { createHash, type KeyObject } from 'node:crypto';
 import type { HostReply, HostRequest } from '../client/host-link.ts';
 import { HsmError } from '../protocol/errors.ts';

@@ -2,7 +2,7 @@
 import type { HsmAddress } from './connection.ts';
 
 /**
- * CloudHSM's port, which is the default for an address without one. The server shows a port only if it
+ * CloudHSM's port, which is the default for an address without a port. The server shows a port only if it
  * differs.
  */
 export const CLOUDHSM_PORT = 2223;

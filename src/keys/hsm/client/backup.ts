@@ -1,6 +1,7 @@
 /**
- * Verifies an HSM backup on its owner's machine, using the unlock code. The CLI does this before a restore
- * and in a restore drill. No function here returns key material.
+ * Verifies an HSM backup on its owner's machine, using the unlock code, the secret with which the owner
+ * unlocks the cluster. The CLI does this before a restore and in a restore drill. No function here returns
+ * key material.
  */
 import { openBackup, parseBackup } from '../backup/backup.ts';
 import { readBackupHeader } from '../backup/header.ts';
@@ -12,7 +13,7 @@ import { openBackupKey } from './unlock.ts';
 
 export interface CheckedHeader {
   readonly clusterId: string;
-  /** The first certificate of the cluster's family, in PEM. */
+  /** The certificate with which the original cluster was initialized, in PEM. Restored clusters keep it. */
   readonly clusterCertificate: string;
 }
 

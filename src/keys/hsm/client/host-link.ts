@@ -1,4 +1,4 @@
-/** The host's end of the link with an HSM (protocol/host-messages.ts). */
+/** The HSM host's end of its connection with one HSM process (protocol/host-messages.ts). */
 import type { Socket } from 'node:net';
 import type { FieldType } from '../../../base/wire/codec.ts';
 import { routesOf } from '../../../base/wire/link.ts';
@@ -12,11 +12,17 @@ export type HostReply<N extends HostMessageName> = FieldType<ToHsmMessages[N]['r
 export type RollbackMark = FieldType<(typeof toHost)['mark']['request']>;
 
 export interface HostLinkEvents {
-  /** Stores the HSM's rollback mark. It MUST resolve only when the mark is durable. */
+  /**
+   * Stores the HSM's rollback mark, a record of its latest state that reveals outdated files. It MUST resolve
+   * only when the mark is durable.
+   */
   mark(mark: RollbackMark): Promise<void>;
   /** Called when the HSM changes state. `state` indexes hsmStates. */
   changed(state: number): void;
-  /** Sends the HSM a socket to the broker of its device. Rejects with HsmError `device`. */
+  /**
+   * Sends the HSM a socket to the broker, the process through which it uses a hardware HSM. Rejects with
+   * HsmError `device`.
+   */
   broker(): Promise<void>;
   /** Called when a handler throws anything but an HsmError. The HSM gets no details. */
   failed(error: unknown): void;

@@ -2,6 +2,6 @@ import { randomBytes } from '../../../base/crypto/random.ts';
 
 /**
  * Returns a random HSM password of 32 characters. An HSM checks passwords of this length without rate
- * limiting, so the failed logins of other clients never delay it.
+ * limiting, so the failed logins of other clients never delay a login with such a password.
  */
 export const randomPassword = (): string => randomBytes(16).toString('hex');

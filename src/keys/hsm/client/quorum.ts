@@ -1,4 +1,7 @@
-/** Helps clients with requests that need the approval of a quorum (docs/internals/formats/hsm-quorum.md). */
+/**
+ * Helps clients with requests that need the approval of a quorum of HSM administrators
+ * (docs/internals/formats/hsm-quorum.md).
+ */
 import { HsmError } from '../protocol/errors.ts';
 import { type PendingRequest, REQUESTS_PAGE } from '../protocol/quorum.ts';
 import type { HsmConnection } from './connection.ts';
@@ -10,8 +13,8 @@ export function requestIdOf(error: unknown): string | undefined {
 }
 
 /**
- * Returns the requests that this HSM holds, oldest first: all for an administrator, and its own for a crypto
- * user. Each member of a cluster holds other requests.
+ * Returns the requests that this HSM holds, oldest first: an administrator gets all of them, and a crypto
+ * user gets only their own. Requests are not replicated, so each HSM of a cluster has different ones.
  */
 export async function pendingRequests(
   connection: Pick<HsmConnection, 'call'>,

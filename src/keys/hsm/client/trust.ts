@@ -25,8 +25,10 @@ import {
  *   caller MUST send nothing unless it has pinned the cluster's key.
  * - `clusterCertificate`: pins the cluster's certificate by fingerprint, because the CA may have signed
  *   others.
- * - `family`: does the same by the fingerprint of that certificate's key, which a renewal keeps.
- * - `clusterKey`: pins the cluster's key by fingerprint, because its predecessors may have been copied.
+ * - `family`: pins the cluster by the fingerprint of that certificate's key, which stays the same after a
+ *   renewal.
+ * - `clusterKey`: pins the cluster's current key by fingerprint, because the keys that it replaced may have
+ *   been copied.
  * - `identity`: the fingerprint (SHA-256 of the public key, hexadecimal) of an HSM that has no certificate
  *   yet, as reported by its host.
  */
@@ -71,7 +73,8 @@ export function checkPeer(socket: TLSSocket, trust: Trust): HsmPeer {
   const [leaf] = chain;
   if (leaf === undefined) throw untrusted('the HSM shows no certificate');
   if ('identity' in trust) return checkIdentity(leaf, trust.identity);
-  // Without a cluster's certificate, `checkIssuer` refuses the issuer.
+  // Find the cluster's certificate in the chain. If it is missing, take the second certificate, which
+  // `checkIssuer` then refuses.
   const end = Math.max(1, chain.findIndex(isOfCluster));
   const cluster = chain[end];
   if (cluster === undefined) throw untrusted('the HSM shows no certificate of its cluster');

@@ -1,6 +1,10 @@
 /**
  * Unlocks HSMs with an unlock code, which never leaves the client: an attacker who poses as an HSM learns at
  * most the storage key of that HSM.
+ *
+ * An HSM's *store*, the set of files with its users and keys, is encrypted under its *storage key*. A locked
+ * HSM sends the store's header (the *superblock*), which has a wrapped copy of that key. The client unwraps
+ * the key with the tenant's unlock code, and sends it back.
  */
 import type { KeyObject } from 'node:crypto';
 import { type BackupHeader, isHeaderAuthentic, readBackupHeader } from '../backup/header.ts';
@@ -14,7 +18,10 @@ import type { HsmConnection } from './connection.ts';
 import type { HsmPeer } from './trust.ts';
 
 export interface UnlockOptions {
-  /** Generation of the store that this client last saw at the HSM. An older one is refused. */
+  /**
+   * The generation (write counter) of the store that this client last saw at the HSM. An older store is
+   * refused.
+   */
   readonly seen?: number;
 }
 
@@ -120,6 +127,7 @@ function openAny(wraps: readonly Wrap[], unlockKey: KeyObject): KeyObject {
   throw new HsmError('wrong-credential', 'this is not the unlock code of the HSM');
 }
 
+/** Derives the private unlock key from the text of an unlock code. */
 function keyOf(code: string): KeyObject {
   const raw = parseCode(code);
   const key = unlockKeyOf(raw);

@@ -3,6 +3,9 @@
  * request is answered. Signatures are left to external readers, because verifying them here would take
  * minutes. The chain suffices: an attacker who edits the file cannot make it end in the hash recorded in the
  * store.
+ *
+ * The *store* is the set of files with the HSM's users and keys. It consists of a *key file* and a header,
+ * the *superblock*.
  */
 import { createHash, hash } from 'node:crypto';
 import { TokenBucket } from '../../../base/scheduling/token-bucket.ts';
@@ -48,8 +51,8 @@ const REWRITING: readonly Opcode[] = [
 ];
 
 /**
- * The categories of entries, each with its own rate limit. Thus neither new keys nor an attacker's wrong
- * passwords can keep users from logging in and revoking access, or the server from making a backup.
+ * The categories of entries. Each has its own rate limit, so that a flood of new keys or wrong passwords
+ * cannot block logins, revocations or backups.
  */
 type Purpose = 'change' | 'revocation' | 'login' | 'count' | 'backup' | 'failure';
 /** The purpose of each opcode. An opcode that is not listed counts as `change`. */
@@ -79,6 +82,7 @@ export class AuditLog {
   /** SHA-256 of the whole file. */
   readonly #digest = createHash('sha256');
   readonly #offsets: number[] = [];
+  /** The recorded number of uses of each key, by handle. */
   readonly #uses = new Map<string, number>();
   readonly #rateLimits = new Map<Purpose, TokenBucket>();
   /**
@@ -104,7 +108,7 @@ export class AuditLog {
   constructor(fd: number) {
     this.file = new StoreFile(fd);
     for (const line of linesOf(this.file)) this.#replay(line);
-    // A torn write was never acknowledged.
+    // Remove an incomplete last line. Its write was interrupted, so it was never acknowledged.
     if (this.#end < this.file.size) this.file.truncate(this.#end);
     this.#boot += 1;
   }
@@ -114,6 +118,7 @@ export class AuditLog {
     return this.#boot;
   }
 
+  /** The number and hash of the last entry. */
   get head(): AuditHead {
     return { sequence: this.#lines, hash: this.#previous };
   }
@@ -129,7 +134,7 @@ export class AuditLog {
     return this.#uses.get(handle) ?? 0;
   }
 
-  /** Sets the key that signs the following entries; undefined if the HSM has none in memory. */
+  /** Sets the key that signs the following entries; undefined if the HSM has no key in memory. */
   signWith(sign: ((signed: Buffer) => Buffer) | undefined): void {
     this.#sign = sign;
   }
@@ -170,7 +175,7 @@ export class AuditLog {
     }
   }
 
-  /** Whether the log contains the entry that the superblock records as its end. */
+  /** Whether the log contains the entry that the superblock records as the log's last one. */
   has({ sequence, hash: known }: AuditHead): boolean {
     if (sequence === 0) return true;
     const line = this.read(sequence, 1)[0];

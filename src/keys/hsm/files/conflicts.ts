@@ -1,13 +1,15 @@
 /**
- * Decides which of two changes of one object wins (docs/internals/decisions/hsm-replication.md).
+ * Decides which of two concurrent changes wins when the HSMs of a cluster (its members) change the same
+ * object, such as a user or a key (docs/internals/decisions/hsm-replication.md).
  *
  * The change with the greater logical clock wins. All versions of Lockholm must apply this same rule, or the
  * members of a cluster would diverge during an upgrade. A revocation therefore gets its priority from the
  * clock that its author assigns, and not from a rule of the receiver.
  *
  * An ordinary change adds 1 to the clock of its object, however far the HSM's other objects have advanced. A
- * revocation adds more than a user can reach with ordinary changes: a store's log is full after fewer than
- * 2^22 records (log.ts, MAX_CHAIN), and a new log needs an administrator's command or a new member.
+ * revocation adds more than a user can reach with ordinary changes: an HSM's log of changes is full after
+ * fewer than 2^22 records (log.ts, MAX_CHAIN), and a new log needs an administrator's command or a new
+ * member.
  *
  * For example, a user has the clock 7. She changes her password twice on an isolated member, which gives 9.
  * Her deletion on another member has at least 7 + 2^26, and wins when the members reconnect.
@@ -30,9 +32,9 @@ const REVOCATION_STEP = 2 ** 26;
 
 /**
  * Returns the clock of a new change. `ofObject` is the clock of the object's last change, or 0. `highest` is
- * the greatest clock that the HSM has seen. A revocation starts from `highest`, because members on 0.5.0
- * give each of their changes that clock plus 1. Throws `refused` if the clock would overflow, because the
- * record would look like tampering at the next start.
+ * the greatest clock that the HSM has seen. A revocation starts from `highest`, because members that run
+ * version 0.5.0 give each of their changes `highest` plus 1. Throws `refused` if the clock would overflow,
+ * because the record would look like tampering at the next start.
  */
 export function nextClock(priority: Priority, ofObject: number, highest: number): number {
   const clock = {
@@ -45,8 +47,8 @@ export function nextClock(priority: Priority, ofObject: number, highest: number)
 }
 
 /**
- * Returns the priority of a removal. The deletion of a key needs no step, because a key is written only once.
- * Attributes and receipts grant no access.
+ * Returns the priority of a removal. The deletion of a key needs no priority, because a key is written only
+ * once. Attributes and export receipts need none either, because they grant no access.
  */
 export const removalPriority = (kind: KindName): Priority =>
   kind === 'user' || kind === 'share' || kind === 'member' ? 'revocation' : 'ordinary';

@@ -7,11 +7,13 @@ import { fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';
 import { diskFull } from '../protocol/errors.ts';
 
 const CHUNK = 1024 * 1024;
+/** The error codes that mean that the disk or a quota is full. */
 const full = ['ENOSPC', 'EDQUOT', 'EFBIG'];
 
 /** A file that detects writes by other programs from its ctime, which only the kernel can set. */
 export class StoreFile {
   readonly #fd: number;
+  /** The file's ctime after the last write or `trust`, in nanoseconds. */
   #changed: bigint;
   /** Called before a write if another program changed the file. If it throws, nothing is written. */
   guard: () => void = () => undefined;

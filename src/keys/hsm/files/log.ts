@@ -2,6 +2,9 @@
  * The append-only log in which an HSM stores its keys, users and other objects, as a chain of encrypted
  * records (docs/internals/formats/hsm-store.md, "Log"). The only exception to appending is erasure: the
  * record of a deleted key is overwritten with zeros.
+ *
+ * Each record is encrypted with AES-GCM, and its tag links it to the next record. The *superblock*, a header
+ * in separate files, stores where the chain ends.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
@@ -15,7 +18,9 @@ const HEADER_SIZE = 12;
 const SEALED_AT = HEADER_SIZE + GCM_NONCE_SIZE;
 const OVERHEAD = SEALED_AT + GCM_TAG_SIZE;
 const MAX_RECORD = 1024 * 1024;
-/** The length of one chain: enough for a hundred changes of each of 3,300 keys and 1,024 users. */
+/**
+ * The maximum size of one chain in bytes: enough for a hundred changes of each of 3,300 keys and 1,024 users.
+ */
 const MAX_CHAIN = 256 * 1024 * 1024;
 const NO_TAG = Buffer.alloc(GCM_TAG_SIZE);
 
@@ -27,6 +32,7 @@ export interface RecordRef {
   readonly offset: number;
   readonly size: number;
 }
+/** The extent of a chain: its start and end offsets in the file, and its last record's number and GCM tag. */
 export interface LogEnd {
   readonly start: number;
   readonly end: number;
@@ -36,8 +42,8 @@ export interface LogEnd {
 export interface LogRecord {
   readonly ref: RecordRef;
   /**
-   * The plaintext, or undefined if the record is zeroed. An attacker can zero records too, so the vault
-   * checks that the HSM itself erased this one.
+   * The plaintext, or undefined if the record is zeroed. An attacker can zero records too, so the caller
+   * (vault.ts) checks that the HSM itself erased this one.
    */
   readonly content: Buffer | undefined;
 }
@@ -76,7 +82,8 @@ export class Log {
 
   /**
    * Reads the chain, including records past the end stored in the superblock, which may have been written
-   * just before a kill. Calls `onRecord` with each record's number and tag. Throws `tampered`.
+   * just before a crash. `named` is the end that the superblock stores. Calls `onRecord` with each record's
+   * number and tag. Throws `tampered`.
    */
   static read(
     file: StoreFile,
@@ -125,7 +132,7 @@ export class Log {
     this.#tag = Buffer.from(tag);
   }
 
-  /** Truncates the file after the last record: a torn write was never acknowledged. */
+  /** Truncates the file after the last record: an interrupted write was never acknowledged. */
   truncate(): void {
     if (this.#file.size > this.#end) this.#file.truncate(this.#end);
   }
@@ -155,7 +162,9 @@ export class Log {
     return again.#records === records && again.#tag.equals(tag);
   }
 
-  /** Reads from the end of the verified chain on: at least one record, if there is one. */
+  /**
+   * Reads from the end of the verified chain on: a part of the file that is large enough for the next record.
+   */
   #part(): Buffer {
     const part = this.#file.read(this.#end, PART);
     const needed = part.length < HEADER_SIZE ? 0 : OVERHEAD + part.readUInt32BE(0);

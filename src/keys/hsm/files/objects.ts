@@ -1,7 +1,8 @@
 /**
- * The kinds of object in an HSM's store (keys, users, members and others), and their binary encoding. Kinds
- * below 128 are replicated to every member (docs/internals/formats/hsm-protocol.md, "Members"); the others
- * are local. Secrets are held as KeyObjects, and serialized only for the store, a member or a backup.
+ * The kinds of object in an HSM's store, its encrypted files (keys, users, the cluster's member HSMs and
+ * others), and their binary encoding. Kinds below 128 are replicated to every member
+ * (docs/internals/formats/hsm-protocol.md, "Members"); the others are local. Secrets are held as KeyObjects,
+ * and serialized only for the store, a member or a backup.
  */
 
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
@@ -99,8 +100,8 @@ const extension = trailing(extensionFields);
  */
 const succession = trailing(struct({ certificates: text, members: list(text) }));
 /**
- * The certificates that have replaced the first ones. An object with them MUST have a succession, even an
- * empty one.
+ * The renewed certificates of the cluster and its CA. A cluster object with a `renewal` MUST also have a
+ * `succession`, even an empty one.
  */
 const renewal = trailing(struct({ certificate: text, trustAnchor: text }));
 
@@ -108,7 +109,8 @@ const renewal = trailing(struct({ certificate: text, trustAnchor: text }));
 export const kinds = {
   /**
    * One object with id `cluster`. Certificates are empty until initialization, the unlock key (X25519) until
-   * activation. The former unlock key stays valid until a client has confirmed that it has the present code.
+   * activation. The former unlock key stays valid until a client has confirmed that it has the present unlock
+   * code.
    */
   cluster: {
     number: 1,
@@ -125,13 +127,18 @@ export const kinds = {
       renewal,
     }),
   },
-  /** Keyed by HSM id. `receipt`: the approval, signed by the HSM that recorded it. */
+  /**
+   * An HSM of the cluster, keyed by HSM id. `receipt` is its approval, signed by the HSM that recorded it.
+   */
   member: { number: 2, value: struct({ identity: bytes, approvedBy: text, approved: u64, receipt: bytes }) },
-  /** Keyed by name. `version` changes with every new password (see also `hasOwnPassword`). */
+  /** A user, keyed by name. `version` changes with every new password (see also `hasOwnPassword`). */
   user: { number: 3, value: struct({ role: u8, salt: bytes, verifier: bytes, version: text }) },
   /** Keyed by user name. Unused: earlier versions locked users after five wrong passwords. */
   lock: { number: 4, value: struct({ version: text }) },
-  /** Keyed by handle. Never changed, so that no concurrent change can bring a deleted key back. */
+  /**
+   * A key or other PKCS #11 object, keyed by handle. It is never changed, so that no concurrent change can
+   * bring a deleted key back.
+   */
   key: {
     number: 5,
     value: struct({
@@ -148,13 +155,16 @@ export const kinds = {
       extension,
     }),
   },
-  /** Keyed by `<handle>/<user>`. */
+  /** A user's permission to use another user's key, keyed by `<handle>/<user>`. */
   share: { number: 6, value: struct({}) },
-  /** Keyed by `<handle>/<hash of the wrapped bytes>`. Only keys/receipt-quota.ts removes one. */
+  /**
+   * The signed receipt of a key export, keyed by `<handle>/<hash of the wrapped bytes>`. Only
+   * keys/receipt-quota.ts removes receipts.
+   */
   export: { number: 7, value: struct({ receipt: bytes }) },
   /**
-   * One object with id `device`, in a cluster whose keys are in a device. `pin` is empty after it was
-   * refused.
+   * One object with id `device`, in a cluster whose keys are in a hardware HSM. `pin` is emptied if the
+   * hardware refuses it.
    */
   device: { number: 8, value: struct({ name: text, pin: text }) },
   /**
@@ -164,15 +174,21 @@ export const kinds = {
   attribute: { number: 9, value: struct({ value: bytes }) },
   /** Keyed by `<hash of key material>/<scope>/<name>` (keys/legacy-rules.ts). No longer written. */
   restriction: { number: 10, value: struct({}) },
-  /** One object with id `quorum`, once a quorum was set. It has had at least this size since `since`. */
+  /**
+   * One object with id `quorum`, once a quorum of administrators was set. The quorum has had at least `size`
+   * since the time `since`.
+   */
   quorum: { number: 11, value: struct({ size: quorumSize, since: u64 }) },
-  /** Not replicated: one object with id `identity`. */
+  /** Not replicated: one object with id `identity`, which has this HSM's own key and certificate. */
   identity: { number: 128, value: struct({ key: privateKey, certificate: text }) },
   /** Not replicated, keyed by user name. Unused: earlier versions counted wrong passwords in it. */
   attempts: { number: 129, value: struct({ count: u32, version: text }) },
   /** Not replicated, keyed by offset in the log: the record there may be overwritten. */
   erased: { number: 130, value: struct({}) },
-  /** Not replicated: one object with id `held`, which records the clock and the replication positions. */
+  /**
+   * Not replicated: one object with id `held`, which records the clock and, for each member, the sequence
+   * number of its last change that is stored here.
+   */
   sequences: {
     number: 131,
     value: struct({ clock: u64, held: list(struct({ origin: text, sequence: u64 })) }),

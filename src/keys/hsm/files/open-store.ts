@@ -1,6 +1,9 @@
 /**
- * Opens the store, and checks that nothing was altered and that it is not older than the host's rollback
- * mark.
+ * Opens an HSM's store, the encrypted files with its users and keys. It checks that nothing was altered, and
+ * that the store is not older than its rollback mark, the host's record of the HSM's latest state.
+ *
+ * The store is encrypted under the *storage key*. Its unencrypted header, the *superblock*, has wrapped
+ * copies of that key. The *vault* holds the decrypted content in memory.
  */
 import type { KeyObject } from 'node:crypto';
 import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
@@ -28,6 +31,7 @@ export function openStore(
   log: Log,
 ): Opened {
   const vault = new Vault(hsmId, store);
+  // Set if the record that the mark names has other content than the mark expects.
   let forked = false;
   try {
     const records = store.open(storageKey, (number, tag) => {
@@ -59,7 +63,10 @@ export function stateAfterOpening(
   return hsm.isBehind(others) ? 'behind' : 'active';
 }
 
-/** Unwraps a key with the host secret. Returns undefined if that opens none of the wraps. */
+/**
+ * Unwraps a key with the host secret, which is derived from the server's seal. Returns undefined if that
+ * secret opens none of the wrapped copies.
+ */
 export function openWithHostSecret(wraps: readonly Wrap[], hostSecret: KeyObject): KeyObject | undefined {
   for (const wrap of wraps) {
     const key = wrapKinds[wrap.kind] === 'host-secret' ? openWithHost(hostSecret, wrap) : undefined;

@@ -2,6 +2,9 @@
  * An HSM's encrypted store on disk. It consists of a log of records (log.ts) and a superblock
  * (superblock.ts), which records where the log ends and is written alternately to two slot files. A change is
  * durable once both the record and the superblock are written.
+ *
+ * The store holds the HSM's users and keys, encrypted under the *storage key*. A *rewrite* appends a complete
+ * copy of the records (a new *chain*) under a new storage key, and then erases the old chain.
  */
 import type { KeyObject } from 'node:crypto';
 import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
@@ -15,6 +18,7 @@ export interface StoreFiles {
   readonly slotA: number;
   readonly slotB: number;
 }
+/** The number and hash of the last entry of the HSM's audit log. */
 export interface AuditHead {
   readonly sequence: number;
   readonly hash: string;
@@ -26,7 +30,7 @@ export type StoreMetadata = Omit<Superblock, 'mac' | 'version' | 'generation' | 
  * superblock can be read, and it is unauthenticated.
  */
 export class HsmStore {
-  /** The files of log and slots, for the tamper watch. */
+  /** The files of the log and the slots, which tamper-watch.ts monitors for changes by other programs. */
   readonly files: readonly [log: StoreFile, slotA: StoreFile, slotB: StoreFile];
   readonly #slots: readonly [SuperblockSlot, SuperblockSlot];
   readonly #audit: () => AuditHead;
@@ -135,7 +139,7 @@ export class HsmStore {
     try {
       if (this.#block !== undefined) this.#writeNext(this.#block);
     } catch (error) {
-      // The next record overwrites this one.
+      // Undo the append, so that the next record overwrites this one.
       log.rollBack(end);
       throw error;
     }
@@ -149,13 +153,13 @@ export class HsmStore {
     this.#writeNext(block);
   }
 
-  /** Changes members of the superblock that do not depend on the storage key. */
+  /** Changes fields of the superblock that do not depend on the storage key. */
   update(facts: Partial<Omit<StoreMetadata, 'wraps'>>): void {
     if (this.#block !== undefined) this.#writeBoth({ ...this.#block, ...facts });
   }
 
   /**
-   * Writes a new chain under a new storage key, which `wrapsOf` wraps, then overwrites the old one. Returns
+   * Writes a new chain under a new storage key, which `wrapsOf` wraps, then overwrites the old chain. Returns
    * the positions of `contents` in their order.
    */
   rewrite(

@@ -1,6 +1,9 @@
 /**
  * The superblock of an HSM's store: the metadata that is readable without the storage key, such as the
  * wrapped copies of that key and the end of the log (docs/internals/formats/hsm-store.md).
+ *
+ * The *store* is the set of files with an HSM's users and keys, and the *storage key* encrypts it. The
+ * superblock is kept in two files, the *slots*.
  */
 
 import { createHash, createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
@@ -24,35 +27,41 @@ import type { StoreFile } from './file.ts';
 
 const superblock = struct({
   version: u8,
+  /** A counter that rises with each write. The slot with the higher value is the current one. */
   generation: u64,
   clusterId: text,
   hsmId: text,
+  /** The unlock mode (manual or automatic), as an index into `modes`. */
   mode: u8,
   /**
-   * An index into `tamperAnswers`. In a zeroized HSM it is 1 if tampering caused the erasure, and otherwise
-   * 0.
+   * The response to tampering, as an index into `tamperAnswers`. In a zeroized HSM it is 1 if tampering
+   * caused the erasure, and otherwise 0.
    */
   tamperAnswer: u8,
   zeroized: flag,
-  /** Private key of the certificate that a locked HSM uses, encrypted under the host secret. */
+  /**
+   * Private key of the certificate that a locked HSM uses, encrypted under the host secret (a key derived
+   * from the server's seal).
+   */
   lockedKey: bytes,
   /** PEM, empty before initialization. */
   lockedCertificate: text,
   clusterCertificate: text,
   trustAnchor: text,
-  /** Wraps of the storage key; `kind` indexes wrapKinds. */
+  /** The wrapped copies of the storage key; `kind` indexes wrapKinds. */
   wraps: list(struct({ kind: u8, data: bytes })),
   /**
-   * SHA-256 of the credentials that the wraps are for. If the cluster object has others, the store is
-   * rewritten.
+   * SHA-256 of the credentials that the wraps are for. If the cluster's credentials have changed, the store
+   * is rewritten.
    */
   opensWith: bytes,
   log: struct({ start: u64, end: u64, records: u64, tag: bytes }),
   audit: struct({ sequence: u64, hash: text }),
   mac: bytes,
   /**
-   * Present once the log may have an object of kind `quorum`. It is a copy for the status of a locked HSM,
-   * and decides nothing. Version 0.3.0 cannot parse a superblock that has it, and halts.
+   * A copy of the cluster's quorum setting, present once a quorum may have been set. A locked HSM shows it in
+   * its status, but no decision depends on it. Version 0.3.0 cannot parse a superblock that has it, and
+   * halts.
    */
   quorum: trailing(quorumStatus),
 });

@@ -1,7 +1,8 @@
 /**
  * Detects changes that another program makes to an HSM's files while its keys are in memory. Before each use
  * of a key and each write, the HSM compares the files' ctime with the expected one (keys/hsm/files/file.ts),
- * and verifies all files if one differs. It also verifies the store once a minute.
+ * and verifies all files if one differs. It also verifies its store (the files with its users and keys) once
+ * a minute.
  */
 
 import { repeat } from '../../../base/scheduling/repeat.ts';
@@ -105,8 +106,9 @@ export class TamperWatch {
 }
 
 /**
- * Returns the response to tampering that the tenant chose. If the superblock is not authenticated yet, that
- * choice may be forged, so the HSM only halts, which is reversible.
+ * Returns the response to tampering that the tenant chose. `hasReplica` is true if another copy of the keys
+ * exists. If the store's header, which records that choice, is not authenticated yet, that choice may be
+ * forged, so the HSM only halts, which is reversible.
  */
 export function tamperAnswerFor(
   store: HsmStore,

@@ -1,13 +1,16 @@
 /**
- * Holds the objects of an open store in memory: keys, users, members and so on. Each change is appended to
- * the store's log before it is applied, and a start replays that log.
+ * Holds the objects of an HSM's store (its encrypted files) in memory: keys, users, the list of the cluster's
+ * HSMs (its *members*), and so on. Each change is appended to the store's log before it is applied, and a
+ * start replays that log.
  *
  * Two members can change the same object concurrently, and must still end with the same value. So each change
  * has a logical clock, which decides conflicts (conflicts.ts). It also has the id of the HSM that made it,
- * and a sequence number, from which a member can work out which changes another lacks.
+ * and a sequence number, from which a member can work out which changes another lacks. For each member, the
+ * sequence number of its last change that is stored here is its *replication position*.
  *
  * A log that only grew would keep deleted keys for ever, so their records are overwritten in place.
- * Replication and rollback marks are left to the caller (UnlockedHsm.commit).
+ * Sending changes to other members, and reporting them to the host, is left to the caller
+ * (UnlockedHsm.commit).
  */
 
 import { createHash } from 'node:crypto';
@@ -46,7 +49,8 @@ interface StoredObject {
 const NOTHING = Buffer.alloc(0);
 
 /**
- * Holds the objects by kind and id. Except for drafts, a change is written to the log before it is applied.
+ * Holds the objects by kind and id. Except for drafts (see `draft`), a change is written to the log before it
+ * is applied.
  */
 export class Vault {
   readonly hsmId: string;
@@ -57,7 +61,7 @@ export class Vault {
   readonly #toErase: RecordRef[] = [];
   /**
    * Whether the replication positions must be saved before erasing, because a record in `#toErase` may be the
-   * only evidence of one.
+   * only evidence of a position.
    */
   #mustSaveSequences = false;
   /** The greatest clock of any change. */
@@ -142,7 +146,8 @@ export class Vault {
     if (kind === undefined || received.kind >= OWN_KINDS)
       throw new HsmError('refused', 'a change has an unknown kind');
     const isNewer = wins(received, this.#objectsOf(kind).get(received.id)?.meta);
-    // The position alone does not prove that the change is stored: see `digest`.
+    // Skip a change only if it is both superseded and covered by the position. The position alone does not
+    // prove that the change is stored, because an interrupted transfer can skip a change (see `digest`).
     if (!isNewer && received.sequence <= this.sequence(received.origin)) return;
     // Store a superseded change without its content, which may be a key that has since been deleted.
     this.#append(isNewer ? received : { ...received, clock: 0, removed: true, content: NOTHING });
@@ -261,7 +266,7 @@ export class Vault {
     // Read the value first: a record that cannot be read would look like tampering at the next start.
     const value = readValue(made);
     // Version 0.3.0 would mistake this record for tampering, and might erase the HSM. So first add a field to
-    // both superblock slots that makes that version halt before it reads the log.
+    // both copies of the store's header that makes that version halt before it reads the log.
     if (made.kind === kinds.quorum.number)
       this.store.update({ quorum: this.store.facts?.quorum ?? { size: 1, since: 0, givenPasswords: 0 } });
     const encoded = encodeChange(made);
@@ -290,7 +295,7 @@ export class Vault {
         this.#toErase.shift();
       }
     } catch {
-      // `unerased` reports it.
+      // The getter `unerased` reports the records that are left.
     }
   }
 

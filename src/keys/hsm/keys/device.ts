@@ -2,6 +2,9 @@
  * Key operations for a cluster whose keys are kept in a hardware HSM, called the *device* here
  * (docs/internals/decisions/pkcs11.md). The device generates and uses the keys. This HSM stores only their
  * labels and the PIN, and reaches the device through a broker process that its host starts.
+ *
+ * The device is a PKCS #11 *token*. The *vault* holds this HSM's own stored objects, and the cluster's other
+ * HSMs are its *members*.
  */
 import type { Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -76,7 +79,7 @@ export class DeviceClient {
     return this.#stored?.name ?? this.#hooks.name;
   }
 
-  /** Why the device cannot be used. Empty if it can, or if the cluster has none. */
+  /** Why the device cannot be used. Empty if it can, or if the cluster has no device. */
   get problem(): string {
     if (this.name === undefined) return '';
     const reason = this.#pin === undefined ? NO_PIN : this.#failure;
@@ -240,8 +243,9 @@ export class DeviceClient {
       if (this.#isClosed) throw droppedKeys();
       return link;
     } catch (error) {
-      // If the token is absent, keep the link open until the next attempt has connected. Otherwise the broker
-      // would exit, and lose its list of refused PINs.
+      // After an automatic login has failed, for example because the token is absent, keep the link open
+      // until the next attempt has connected. Otherwise the broker would exit, and lose its list of refused
+      // PINs.
       const isPassing = !isEntered && !this.#isClosed;
       setTimeout(() => link.close(), isPassing ? 2 * PROBE_MS : 0).unref();
       throw error;

@@ -7,15 +7,16 @@ import { EXPORTS_PAGE } from '../protocol/host-messages.ts';
 
 export type ExportReceipt = ReturnType<Hsm['keys']['everyExport']>[number];
 
-/** Reads receipts from the vault or, after zeroization, from a copy in memory. */
+/** Reads receipts from the HSM's stored objects or, after zeroization, from a copy in memory. */
 export class ExportReceipts {
   #kept: readonly ExportReceipt[] | undefined;
 
-  /** Copies the receipts out of the vault. It MUST be called before the HSM is erased. */
+  /** Copies the stored receipts into memory. It MUST be called before the HSM is erased. */
   keep({ keys }: Hsm): void {
     this.#kept = keys.everyExport();
   }
 
+  /** The number of receipts that were copied into memory. */
   get kept(): number {
     return this.#kept?.length ?? 0;
   }

@@ -1,7 +1,10 @@
 /**
  * Access control for the keys and other PKCS #11 objects in an HSM: which objects a user may see, use and
- * manage, and what the HSM reports about them. An object is either stored in the vault or belongs to one
- * session.
+ * manage, and what the HSM reports about them. An object is either stored in the vault (the HSM's persistent
+ * objects) or belongs to one session.
+ *
+ * A *receipt* is a signed record that a key was exported. A key and its copies have the same random *lineage*
+ * id. A *device* is a hardware HSM that holds a cluster's keys.
  */
 import { createCipheriv, createHash, type KeyObject } from 'node:crypto';
 import { randomBytes } from '../../../base/crypto/random.ts';
@@ -65,8 +68,8 @@ export class Keys {
   }
 
   /**
-   * Returns an object that the session may use. Throws `not-found` for any other, so as not to reveal that it
-   * exists.
+   * Returns an object that the session may use. Throws `not-found` for any other object, so as not to reveal
+   * that it exists.
    */
   visible(handle: string, session: Session): HsmObject {
     return session.objects.get(handle) ?? this.#stored(handle, session.user);
@@ -135,6 +138,7 @@ export class Keys {
   protectionOf(key: HsmObject): KeyProtection {
     if (key.neverExtractable) return 'never-leaves';
     const first = this.#hsm.vault.get('key', key.extension?.original || key.handle)?.extension;
+    // Whether the original key was created so that it can be wrapped only under trusted keys.
     const isBound = isSet(fromTemplate(first?.attributes ?? []), 'WRAP_WITH_TRUSTED') && !first?.original;
     return isBound && !mayBeKnownOutside(key) ? 'trusted-wrap' : 'as-its-blob';
   }
@@ -186,8 +190,8 @@ export class Keys {
   }
 
   /**
-   * Returns one page of the stored keys for which `mayBeKnownOutside` is true, in handle order, starting
-   * after `after`.
+   * Returns one page of the stored keys that may be known outside the HSMs, such as imported keys, in handle
+   * order, starting after `after`.
    */
   fromOutside(after: string) {
     return [...this.#hsm.vault.entries('key')]

@@ -1,11 +1,15 @@
 /**
- * Backward compatibility for key restrictions that an earlier version (commit 3af76ff0) derived from how keys
- * were used (docs/internals/formats/hsm-store.md, "Keys"). Nothing writes these rules any more, but a store
- * that 0.5.0 has served can still contain them. Ignoring them would remove the protection of its keys.
+ * Backward compatibility for key restrictions that an earlier version derived from how keys
+ * were used (docs/internals/formats/hsm-store.md, "Keys"). Nothing writes these rules any more, but the files
+ * of an HSM that has run version 0.5.0 can still contain them. Ignoring them would remove the protection of
+ * its keys.
  *
  * The rules are converted to PKCS #11 templates whenever a key is read, so members and backups of both
  * versions agree without a migration. They cannot be converted at startup, because only an unlocked HSM can
- * read its store.
+ * read its files.
+ *
+ * The *vault* holds the HSM's stored objects. An *RSA-AES blob* is the output of CKM_RSA_AES_KEY_WRAP: a
+ * temporary AES key that is encrypted with RSA-OAEP, followed by the wrapped key.
  */
 import { createHash, type KeyObject } from 'node:crypto';
 import { TEMPORARY_KEY_SIZE } from '../../algorithms/key-wrap.ts';
@@ -43,7 +47,7 @@ export function convertedTemplate(vault: Vault, key: HsmObject): Attributes {
 
 /**
  * Whether the conversion may have dropped a restriction of this key: the key had a rule, or can unwrap a key
- * that had one. Every rule also restricted usage, which a template does not replace.
+ * that had a rule. Every rule also restricted usage, which a template does not replace.
  */
 export function hasLostRule(vault: Vault, key: HsmObject): boolean {
   const material = secretOf(vault, key);
@@ -74,7 +78,10 @@ function hasRule(vault: Vault, material: KeyObject, scope: 'key' | 'parent', nam
   return names.some((name) => vault.get('restriction', `${hash}/${scope}/${name}`));
 }
 
-/** Returns the material of a secret or private key, unless the cluster has no rules. */
+/**
+ * Returns the material of a secret or private key. Returns undefined for other objects, and if the cluster
+ * has no rules at all.
+ */
 function secretOf(vault: Vault, { material }: Key): KeyObject | undefined {
   if (vault.entries('restriction').next().done) return undefined;
   return material.type === 'secret' || material.type === 'private' ? material : undefined;

@@ -3,9 +3,10 @@
  * limited, because a cluster must fit into a backup.
  *
  * The capacity is divided in advance, so that users cannot take it from each other. Every stored key has
- * reserved space for the receipts of its first two recipients, and the rest is split equally among the crypto
- * users. A user frees quota by deleting keys. No evidence is lost by that: a receipt is removed only after
- * the server has recorded it for the custody report, and its statement is copied to the audit log.
+ * reserved space for the receipts of its first two recipients (the keys under which it is wrapped), and the
+ * rest is split equally among the crypto users. A user frees quota by deleting keys. No evidence is lost by
+ * that: a receipt is removed only after the server has recorded it for the custody report, and its statement
+ * is copied to the audit log.
  */
 import type { HsmObject } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
@@ -33,7 +34,10 @@ interface Summary {
   readonly recipient: string;
 }
 
-/** The receipts that count against quotas, which are all but the reserved ones. */
+/**
+ * The number of receipts that count against quotas, for each user and in total. Reserved receipts do not
+ * count.
+ */
 interface Usage {
   readonly ofUser: ReadonlyMap<string, number>;
   readonly total: number;
@@ -89,8 +93,8 @@ export class ReceiptQuota {
 
   /**
    * Returns the ids of the receipts of deleted keys, if their user or the cluster has used half of its quota.
-   * A session key does not keep the receipts of its deleted copies, or its user could overdraw the quota for
-   * as long as it likes.
+   * A key counts as deleted even if a copy exists in a session. Otherwise its user could exceed the quota
+   * indefinitely.
    */
   removable(): ReadonlySet<string> {
     const { vault } = this.#hsm;

@@ -1,6 +1,9 @@
 /**
  * Every path by which key material enters or leaves an HSM cluster. No other code adds a key, or exports one
  * to a client. If the cluster has a quorum of administrators, every export needs their approval.
+ *
+ * Each export produces a *receipt*, a signed record of the export. The cluster's HSMs are its *members*, and
+ * a *device* is a hardware HSM that holds its keys.
  */
 
 import { createHash, type KeyObject } from 'node:crypto';
@@ -33,7 +36,7 @@ const EARLIER_PAIR =
   'an earlier version used this key pair for RSA-AES key wrap, so OAEP cannot carry a key of 32 bytes under it: use RSA-AES, or another pair';
 const sha256 = (data: Uint8Array | string): string => createHash('sha256').update(data).digest('hex');
 
-/** Returns the object of a new record, under a new handle. */
+/** Turns the record of a new key into an object with a new handle. */
 export const newObject = (key: Key): HsmObject => objectOf(newHandle(), key);
 
 /** Returns what receipts state about a key. */
@@ -65,7 +68,8 @@ export async function addObjects(
   const temporary = objects.filter((each) => !isStored(each));
   if (temporary.length > 0) hsm.parts.sessions.requireQuota(session, temporary.length);
   if (stored.length > 0) {
-    // Such an object would count against the quota of the cluster for ever.
+    // An object that can be neither destroyed nor modified would count against the quota of the cluster for
+    // ever.
     if (
       stored.some(({ attributes }) => !isSet(attributes, 'DESTROYABLE') && !isSet(attributes, 'MODIFIABLE'))
     )
@@ -116,8 +120,8 @@ export async function wrap(
     throw new HsmError('not-wrappable', 'the key does not match CKA_WRAP_TEMPLATE of the wrapping key');
   const cipher = cipherFor(permitted, mechanism, 'WRAP');
   const key = inSoftware(object);
-  // The owner must not get a blob that the private half refuses, now or once an administrator trusts the
-  // pair.
+  // Refuse to wrap if the private half of the wrapping key would refuse to unwrap the result, now or after an
+  // administrator marks the pair as trusted.
   const mayRefuse = (half: HsmObject) =>
     hasSecret(half) && (half.neverExtractable || imposesAttributes(parts, half));
   if (
@@ -240,6 +244,10 @@ export function unwrap(
   return material;
 }
 
+/**
+ * Whether this use of RSA-OAEP might expose the temporary AES key of an RSA-AES blob that an earlier version
+ * made under this key pair (legacy-rules.ts).
+ */
 const isEarlierOaepRisk = ({ hsm }: Hsm, half: HsmObject, { type }: Mechanism, key: KeyObject): boolean =>
   type === CKM.RSA_PKCS_OAEP && mayBeEarlierTemporaryKey(hsm.vault, inSoftware(half), key);
 

@@ -1,7 +1,7 @@
 /**
  * Counts the uses of each key on this HSM. The counts are in memory, and are written to the audit log at most
- * once an hour, when a key is deleted, and when the HSM stops. A kill loses at most the uses of one hour, and
- * never more than REPORT_USES.
+ * once an hour, when a key is deleted, and when the HSM stops. A crash loses at most the uses of one hour,
+ * and never more than REPORT_USES.
  */
 
 import { repeat } from '../../../base/scheduling/repeat.ts';
@@ -14,11 +14,12 @@ import { HsmError } from '../protocol/errors.ts';
  */
 const REPORT_MS = 3_600_000;
 /**
- * A count is also written after this many uses, so that a kill loses only a small part of the 2^28 uses
+ * A count is also written after this many uses, so that a crash loses only a small part of the 2^28 uses
  * allowed to a key with random IVs.
  */
 const REPORT_USES = 1_000_000;
 
+/** A key's uses since the HSM loaded its keys (`session`), in total, and as last written to the audit log. */
 interface Count {
   session: number;
   total: number;
@@ -79,6 +80,7 @@ export class UseCounts {
   #report(handle: string, count: Count): void {
     const { session, total, reported } = count;
     // The hourly counts of many keys can use up the audit log's rate limit, which must not stop a busy key.
+    // So an entry that reports at least REPORT_USES new uses is exempt from that limit.
     const isRare = total - reported >= REPORT_USES;
     this.#audit.write('KEY_USES', { key: handle, details: { session, total } }, isRare);
     count.reported = total;

@@ -8,7 +8,7 @@
  * cluster.
  *
  * So the approved key is never stored. When the HSM joins, it creates a new key, signs a *handover* to the
- * new key with the approved one, and discards the approved one. The handover names the key of the cluster
+ * new key with the approved one, and discards the approved key. The handover names the key of the cluster
  * that was joined, and the *sponsor*: the member that sent the cluster's data. No other cluster accepts it.
  * The cluster's key alone would not be enough, because a cluster restored from a backup has the same key.
  *

@@ -1,11 +1,11 @@
 /**
- * Replicates changes between the members of a cluster, so that the loss of one HSM loses no key
+ * Replicates changes between the HSMs of a cluster (its *members*), so that the loss of one HSM loses no key
  * (docs/internals/formats/hsm-protocol.md, "Members").
  *
  * The host provides the sockets, but must not see the keys or pose as a member. So each link is mutual TLS,
  * and an HSM sends changes only to a peer whose public key was approved for the cluster. Each end first
- * states which changes it has. The other sends the missing ones, and from then on every new one, in order. If
- * a change cannot be applied, the link closes, and the next link starts again from that comparison.
+ * states which changes it has. The other end sends the missing changes, and from then on every new change, in
+ * order. If a change cannot be applied, the link closes, and the next link starts again from that comparison.
  *
  * A member also forwards the changes that it receives. Otherwise a deletion that reached only some members
  * before its author was lost would never reach the others. Forwarding ends because a member does not store,
@@ -62,14 +62,18 @@ export interface PeerLinkHandlers {
   identity(): PeerIdentity;
   /** Whether the sender's identity is that of a member, or has taken over its approval. */
   isApproved(sender: Sender): boolean;
-  /** The sender's identity once these changes are applied. A member replaces its own when it has joined. */
+  /**
+   * The sender's identity once these changes are applied. A member replaces its identity key when it has
+   * joined.
+   */
   identityAfter(changes: readonly Change[], from: Sender): Buffer;
   /** Whether the HSM that sent these certificates has joined this cluster. */
   isCertified(identity: Uint8Array, chain: readonly X509Certificate[]): boolean;
   readonly joining: () => boolean;
+  /** Returns which changes this HSM has stored. */
   held(): ReplicationPositions;
   changesMissingFrom(held: ReadonlyMap<string, number>): readonly Change[];
-  /** The vault's revision, which grows with each stored change. */
+  /** This HSM's revision, a counter that grows with each stored change. */
   revision(): number;
   /** The changes of any member that this HSM has stored after that revision. */
   changesSince(revision: number): readonly Change[];
@@ -105,6 +109,10 @@ interface Peer extends Sender {
   lastSent: number;
   /** Resolves when the other end has stored everything that was sent until now. */
   stored: Promise<unknown>;
+  /**
+   * Whether this HSM has sent every change that the peer lacked. `gotAll` is the same for the other
+   * direction.
+   */
   sentAll: boolean;
   gotAll: boolean;
   /** Resolves with the next `caughtUp` of the other end. */
@@ -115,8 +123,8 @@ interface Peer extends Sender {
 /** Maintains one mutually authenticated TLS link to each member, and replicates changes over it. */
 export class PeerLinks {
   /**
-   * Whether this HSM is making an exclusive change (`UnlockedHsm.exclusively`). Other members query this
-   * flag.
+   * Whether this HSM is making an exclusive change, which only one member may make at a time
+   * (`UnlockedHsm.exclusively`). Other members query this flag.
    */
   isExclusive = false;
   readonly #handlers: PeerLinkHandlers;
@@ -128,7 +136,7 @@ export class PeerLinks {
     this.#log = log;
   }
 
-  /** Whether both ends have every change of the other one. */
+  /** Whether the link to a member is up, and each end has received all changes of the other. */
   isLive(hsmId: string): boolean {
     const peer = this.#peers.get(hsmId);
     return peer?.sentAll === true && peer.gotAll;
@@ -212,6 +220,7 @@ export class PeerLinks {
     const routes = routesOf(peerMessages, {
       meet: (request) => {
         // An approved HSM may have been made to join another cluster first, to which it would pass all keys.
+        // So refuse a peer that is neither joining nor certified by this cluster.
         if (!isCertified && !request.joining) {
           peer.link.close();
           throw new HsmError('refused', 'the peer has joined another cluster');
@@ -342,8 +351,9 @@ export class PeerLinks {
   }
 
   /**
-   * Sends all objects if the digests differ although both ends have caught up. It sends one batch at a time,
-   * because the other end does the same, and two links that each have much to send both stop reading.
+   * Compares the hashes of both ends' objects after they have caught up, and sends all objects if the hashes
+   * differ. It sends one batch at a time, because the other end does the same, and two links that each have
+   * much to send both stop reading.
    */
   async #compare(peer: Peer): Promise<void> {
     const { isSame } = await peer.link.call('compare', { digest: this.#handlers.digest() }, CATCH_UP_MS);
@@ -352,7 +362,10 @@ export class PeerLinks {
       if (this.#handlers.isApproved(peer)) await peer.link.call('changes', { changes: batch }, CATCH_UP_MS);
   }
 
-  /** Asks a member on 0.5.0 for the changes that it has received from others, one request at a time. */
+  /**
+   * Asks a member that runs version 0.5.0, and so does not forward changes, for the changes that it has
+   * received from others, one request at a time.
+   */
   #poll(peer: Peer): void {
     if (peer.link.closed) return;
     let isWaiting = false;

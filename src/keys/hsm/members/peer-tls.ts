@@ -1,4 +1,4 @@
-/** The mutual TLS handshake between two members of an HSM cluster. */
+/** The mutual TLS handshake between two HSMs (members) of a cluster. */
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { connect, TLSSocket } from 'node:tls';
@@ -14,7 +14,8 @@ export interface PeerIdentity {
 
 /**
  * Runs a mutual TLS handshake over the socket. It accepts any certificate, so the caller MUST compare the
- * peer's public key with the approved one. Rejects if the handshake fails or takes more than 10 seconds.
+ * peer's public key with the key that the cluster has approved. Rejects if the handshake fails or takes more
+ * than 10 seconds.
  */
 export async function secure(
   socket: Socket,

@@ -1,6 +1,7 @@
 /**
- * Connects an HSM's replication links (peer-links.ts) to its vault: decides which peers are members, provides
- * the changes to send, and validates and applies the changes that arrive.
+ * Connects an HSM's replication links (peer-links.ts) to its vault, which holds its stored objects. It
+ * decides which peers are members of the cluster, provides the changes to send, and validates and applies the
+ * changes that arrive.
  */
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { selfSigned } from '../certificates.ts';
@@ -26,7 +27,7 @@ export interface ReplicaHooks {
   readonly hsm: () => UnlockedHsm | undefined;
   /** Adopts a whole cluster from the member with the identity `sponsor`. Throws `refused`. */
   join(changes: readonly Change[], sponsor: Uint8Array): void;
-  /** Called after changes were applied. They may include the cluster object. */
+  /** Called after changes were applied. They may have changed the cluster's own settings. */
   received(): void;
   /** Called when a member has sent every change that this HSM lacked. */
   caughtUp(): void;
@@ -63,7 +64,9 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
     isCertified(identity, chain) {
       const cluster = hooks.hsm()?.cluster;
       if (cluster === undefined) return false;
-      // Either end may have missed a replacement of the key. Former keys are not trusted for other HSMs.
+      // Either end may have missed a replacement of the cluster's key. So accept an HSM that was a member at
+      // the last replacement, or one whose chain leads to this HSM's cluster key. Former cluster keys are not
+      // trusted for other HSMs.
       const key = createPublicKey(cluster.key);
       return (
         cluster.succession?.members.includes(identityFingerprint(identity)) === true ||
@@ -90,8 +93,8 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
         void hsm.parts.peers.broadcast();
         hooks.received();
       }
-      // Do not acknowledge a deletion that is not erased on disk, or its receipt would list this HSM as
-      // erased. Another member may have forwarded the same deletion before.
+      // Do not acknowledge a deletion that is not erased on disk, or the deletion's signed receipt would list
+      // this HSM as erased. Another member may have forwarded the same deletion before.
       const deletesKey = changes.some(({ kind, removed }) => kind === kinds.key.number && removed);
       if (deletesKey && hsm.vault.unerased > 0)
         throw new HsmError('full', 'the disk is too full to erase a key');
@@ -118,8 +121,8 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
 }
 
 /**
- * Throws `refused` if a change makes the cluster one that is not activated. Otherwise a hostile server could
- * plant a cluster of its own in a joining HSM, and the tenant would activate it as a new one.
+ * Throws `refused` if a change would leave the cluster unactivated. Otherwise a hostile server could
+ * plant a cluster of its own in a joining HSM, and the tenant would activate it as a new cluster.
  */
 function requireActivated(changes: readonly Change[]): void {
   for (const { kind, removed, content } of changes)

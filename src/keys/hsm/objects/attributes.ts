@@ -70,7 +70,7 @@ function isWellFormed(name: AttributeName, value: Uint8Array, isNested: boolean)
     case 'template':
       return !isNested && parseTemplate(decodeTemplate(value), true) !== undefined;
     case 'bytes':
-      // Labels are shown in the terminals of other users.
+      // A label must not have control characters, because it is shown in the terminals of other users.
       if (name === 'LABEL')
         return value.length <= MAX_LABEL_SIZE && isUtf8(value) && !/\p{Cc}/u.test(textOf(value));
       return (name !== 'START_DATE' && name !== 'END_DATE') || /^(?:[0-9]{8})?$/.test(textOf(value));
@@ -112,7 +112,7 @@ export function required(attributes: Attributes, name: AttributeName): Uint8Arra
 export const numberOf = (attributes: Attributes, name: AttributeName): number =>
   decodeNumber(required(attributes, name));
 
-/** Returns the attributes in a nested template; none if it is absent. */
+/** Returns the attributes in a nested template. The result is empty if the template is absent. */
 export const nested = (
   attributes: Attributes,
   name: 'WRAP_TEMPLATE' | 'UNWRAP_TEMPLATE' | 'DERIVE_TEMPLATE',

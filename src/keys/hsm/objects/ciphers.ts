@@ -24,9 +24,9 @@ import { oaepParameters, requireParameter } from './parameters.ts';
 import type { KeyFunction, Permitted } from './rules.ts';
 
 export interface Cipher {
-  /** The name in receipts, for a mechanism that wraps keys. */
+  /** For a mechanism that wraps keys, its name in the signed receipts of key exports. */
   readonly name?: string;
-  /** The bytes of a ciphertext, if they do not depend on the plaintext. */
+  /** The size of a ciphertext in bytes, if it does not depend on the plaintext. */
   readonly size?: number;
   canEncrypt(length: number): boolean;
   canDecrypt(length: number): boolean;
@@ -42,7 +42,10 @@ const TAG_BITS = [96, 104, 112, 120, 128];
 const NOTHING = Buffer.alloc(0);
 const always = (): boolean => true;
 
-/** Returns the cipher for a permitted key. Throws `mechanism-parameter`. */
+/**
+ * Returns the cipher for a key and a mechanism that `permit` (rules.ts) has allowed. Throws
+ * `mechanism-parameter`.
+ */
 export function cipherFor(permitted: Permitted, mechanism: Mechanism, use: KeyFunction): Cipher {
   const { scheme, key } = permitted;
   if (scheme === 'oaep' || scheme === 'rsa-aes') return rsa(permitted, mechanism);
@@ -83,7 +86,7 @@ function rsa({ scheme, key }: Permitted, mechanism: Mechanism): Cipher {
 /**
  * RSAES-PKCS1-v1_5 with implicit rejection (draft-irtf-cfrg-rsa-guidance): wrong padding gives a plaintext
  * that is derived from the key and the ciphertext, so that no error reveals it. Node refuses this padding if
- * its OpenSSL lacks that.
+ * its OpenSSL lacks implicit rejection.
  */
 function pkcs1({ key }: Permitted): Cipher {
   const size = modulusSize(key);
@@ -140,6 +143,7 @@ function gcm(
   };
 }
 
+/** Returns AES in a mode without authentication: ECB, CBC or CTR. */
 function unauthenticated(permitted: Permitted, { iv = NOTHING, counterBits = 0 }: Mechanism): Cipher {
   const { scheme, key } = permitted;
   requireParameter(scheme === 'ecb' || iv.length === BLOCK, 'an IV has 16 bytes');

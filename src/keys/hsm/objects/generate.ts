@@ -49,8 +49,8 @@ export class RsaGenerator {
   }
 
   /**
-   * Resolves with the private key. `requireWanted` throws if the caller has left. Throws `key-size`,
-   * `attribute-value`, `busy`.
+   * Resolves with the private key. `requireWanted` is called before the generation, and throws if the client
+   * has disconnected. Throws `key-size`, `attribute-value`, `busy`.
    */
   generate(given: Attributes, requireWanted: () => void): Promise<KeyObject> {
     const modulusLength = numberOf(given, 'MODULUS_BITS');
@@ -78,7 +78,8 @@ export class RsaGenerator {
       .finally(() => {
         this.#waiting -= 1;
       });
-    // A small machine has no spare core, so while a key store is busy, rest as long as the generation took.
+    // A small machine has no spare core, so while a custom key store is using this HSM, pause after each
+    // generation for as long as it took.
     const rest = () => this.#isKeyStoreBusy() && wait(performance.now() - began, undefined, { ref: false });
     this.#last = key.then(rest, rest);
     return key;

@@ -76,7 +76,10 @@ export function secretNames({
   return asymmetricKeyType === 'rsa' ? (Object.keys(rsaSecret) as AttributeName[]) : ['VALUE'];
 }
 
-/** Returns the attributes of `secretNames`. The caller MUST have checked that the key may be read. */
+/**
+ * Returns the attributes that reveal a key, with their values in plaintext. The caller MUST have checked that
+ * the key may be read.
+ */
 export function unsafeSecretValues(key: KeyObject): Attributes {
   if (key.asymmetricKeyType === 'rsa') return attributesOf(rsaValues(key, rsaSecret));
   return attributesOf({
@@ -234,7 +237,7 @@ function isRsaPublicKey(modulus: bigint, exponent: bigint): boolean {
   return bits >= min && bits <= max && bits % 8 === 0 && isValidRsaPublicKey(modulus, exponent);
 }
 
-/** The attributes from which the functions above build a key. They are not stored beside it. */
+/** The attributes from which the functions above build a key. They are not stored as separate attributes. */
 export const componentNames = [
   ...Object.keys(rsaPrivate),
   'VALUE',

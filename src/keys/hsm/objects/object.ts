@@ -2,6 +2,9 @@
  * Computes the effective attributes of a PKCS #11 object from its stored record, the defaults of its class,
  * and the attributes that were changed later. Records omit defaults, so the defaults are part of the format
  * (docs/internals/formats/hsm-store.md, "Keys").
+ *
+ * An object's `material` is a key in memory, a reference to a key in a hardware HSM (`device`), or `none` for
+ * certificates and data objects.
  */
 import { CKK, CKM, CKO } from '../../pkcs11/constants.ts';
 import type { Key } from '../files/objects.ts';
@@ -18,7 +21,9 @@ export interface HsmObject extends Key {
 }
 
 const DEVICE_KEY_SIZE = 32;
+/** CK_UNAVAILABLE_INFORMATION of PKCS #11. */
 const UNAVAILABLE = -1;
+/** The mechanism that generates each key type. */
 const generators: Readonly<Record<number, number>> = {
   [CKK.AES]: CKM.AES_KEY_GEN,
   [CKK.GENERIC_SECRET]: CKM.GENERIC_SECRET_KEY_GEN,

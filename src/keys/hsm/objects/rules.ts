@@ -50,6 +50,7 @@ const functionsOf: Readonly<Record<KeyUsage, readonly AttributeName[]>> = {
   public: publicFunctions,
   kms: [],
 };
+/** The attributes that describe a key's history. Only the HSM sets them. */
 const history: readonly AttributeName[] = [
   'LOCAL',
   'NEVER_EXTRACTABLE',
@@ -57,13 +58,16 @@ const history: readonly AttributeName[] = [
   'KEY_GEN_MECHANISM',
 ];
 
-/** Attributes that can be changed to one value only. */
+/** The attributes that can be changed in only one direction, each with the value that it may be given. */
 const oneWay: Partial<Record<AttributeName, 0 | 1>> = {
   SENSITIVE: 1,
   WRAP_WITH_TRUSTED: 1,
   EXTRACTABLE: 0,
   COPYABLE: 0,
 };
+/**
+ * The attributes that the owner of a modifiable object may change. `mayChange` further limits the functions.
+ */
 const free: readonly AttributeName[] = [
   'LABEL',
   'ID',
@@ -165,7 +169,7 @@ export function changesTo(object: HsmObject, given: Attributes, isCopy = false):
     if (!isAllowed) throw readOnly(name);
     changes.set(name, Uint8Array.from(value));
   }
-  // The record keeps the first value of a changed attribute, so both count.
+  // The record keeps the first value of a changed attribute, so both values count towards the size limit.
   const first = object.extension?.attributes ?? [];
   const later = [...new Map([...attributes, ...changes])].filter(
     ([name, value]) => !isSame(valueIn(first, name), value),
@@ -184,7 +188,7 @@ function mayChange(object: HsmObject, name: AttributeName, [value]: Uint8Array):
 
 /**
  * Whether a copy may differ from its original in this attribute. A stored key cannot be copied to a session,
- * where the copy would outlive the receipt of the key's deletion.
+ * because that copy would still exist after the HSM has signed a receipt for the key's deletion.
  */
 const mayChangeInCopy = (name: AttributeName, [value]: Uint8Array): boolean =>
   name === 'LABEL' ||
@@ -217,8 +221,10 @@ export function withChanges(object: HsmObject, changes: Attributes, handle = obj
     },
   });
 }
+/** The attributes that a copy's record stores although a template cannot set them. */
 const kept: readonly AttributeName[] = ['CLASS', 'KEY_TYPE', 'ALWAYS_SENSITIVE'];
 
+/** A key that may be used with a mechanism, together with that mechanism's properties. */
 export interface Permitted extends MechanismRow {
   readonly key: KeyObject;
 }
@@ -233,7 +239,10 @@ export function permit(object: HsmObject, use: KeyFunction, mechanism: Mechanism
   return { ...row, key: inSoftware(object) };
 }
 
-/** Returns the row of a mechanism that has this function. Throws `mechanism`, `mechanism-parameter`. */
+/**
+ * Returns the properties of a mechanism, if it supports the function `use`. Throws `mechanism`,
+ * `mechanism-parameter`.
+ */
 export function mechanismFor({ type, ...given }: Mechanism, use: string): MechanismRow {
   const row = mechanisms.get(type);
   if (row === undefined || !mechanismFunctions(row).some((name) => name === use))
@@ -266,7 +275,7 @@ export function requireFunction(object: HsmObject, use: KeyFunction, type: numbe
     );
   const allowed = attributes.get('ALLOWED_MECHANISMS') ?? new Uint8Array();
   // PKCS #1 v1.5 decryption is safe only if the application does not reveal what it decrypted, so a key must
-  // ask for it.
+  // list that mechanism explicitly.
   const isOptIn = use === 'DECRYPT' && type === CKM.RSA_PKCS;
   if ((allowed.length > 0 || isOptIn) && !hasMechanism(allowed, type))
     throw new HsmError('mechanism', 'the mechanism is not in CKA_ALLOWED_MECHANISMS of the key');

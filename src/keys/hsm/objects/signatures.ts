@@ -31,12 +31,16 @@ const PKCS1_OVERHEAD = 11;
 const MAX_ECDSA_DIGEST = 1024;
 const ED25519_SIGNATURE_SIZE = 64;
 
-/** Returns the signer for a permitted key. Throws `mechanism-parameter`. */
+/**
+ * Returns the signer for a key and a mechanism that `permit` (rules.ts) has allowed. Throws
+ * `mechanism-parameter`.
+ */
 export function signerFor(permitted: Permitted, mechanism: Mechanism): Signer {
   const { scheme, key, hash } = permitted;
   if (scheme === 'pkcs1') return pkcs1(permitted);
   if (scheme === 'pss') return pss(permitted, mechanism);
   if (scheme === 'ecdsa') return ecdsa(permitted);
+  // The remaining mechanisms are Ed25519, which names no hash, and HMAC.
   if (hash === undefined)
     return {
       size: ED25519_SIGNATURE_SIZE,

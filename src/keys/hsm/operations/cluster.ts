@@ -1,6 +1,9 @@
 /**
- * The handlers for the administration of an HSM cluster: its members, unlock code, key, certificate and
- * settings.
+ * The handlers for the administration of an HSM cluster: its members (HSMs), unlock code, key, certificate
+ * and settings.
+ *
+ * The *cluster object* is the replicated record with the cluster's key and settings. Each HSM keeps it in its
+ * *store*, a set of encrypted files that the unlock code opens.
  */
 import { createPublicKey } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -45,12 +48,12 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
 
   /**
    * Changes the cluster object, then the store. After an interruption between the two, the next start
-   * rewrites the store. Callers MUST require all members: the object is replaced whole, so an outdated one
-   * would bring back a former key, unlock code or mode.
+   * rewrites the store. Callers MUST check that all members are connected: the object is replaced whole, so
+   * an outdated copy would bring back a former key, unlock code or mode.
    *
-   * A concurrent change on another member can do the same, and a single administrator can provoke one. A
-   * member sends its own changes before it acknowledges this one, so the winner is known after the commit.
-   * Rejects with `busy` if this change has lost.
+   * A concurrent change on another member can do the same, and a single administrator can provoke such a
+   * change. A member sends its own changes before it acknowledges this one, so the winner is known after the
+   * commit. Rejects with `busy` if this change has lost.
    */
   const change = async (changed: Partial<Cluster>): Promise<readonly string[]> => {
     const before = hsm.cluster;
@@ -93,8 +96,8 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
       hsm.requireAllMembers();
       audit.write('REPLACE_UNLOCK_CODE', { user });
       const { code, unlockKey } = newUnlockCode();
-      // If an earlier replacement is still unconfirmed, keep the last confirmed code valid instead of that
-      // one.
+      // If an earlier replacement is still unconfirmed, keep the last confirmed code valid instead of the
+      // unconfirmed code.
       const former = hsm.cluster.formerUnlockKey;
       await change({ unlockKey, formerUnlockKey: former.length > 0 ? former : hsm.cluster.unlockKey });
       return { unlockCode: code };
@@ -106,7 +109,8 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
         throw new HsmError('wrong-credential', 'the unlock code is not the new one of the cluster');
       audit.write('CONFIRM_UNLOCK_CODE', { user });
       const missed = await change({ unlockKey: hsm.cluster.unlockKey, formerUnlockKey: Buffer.alloc(0) });
-      // Such a member still accepts the former code, and may have a change that restores it everywhere.
+      // A member that missed the change still accepts the former code, and may have a change that restores it
+      // everywhere.
       if (missed.length > 0) throw unconfirmed(missed);
       return {};
     },

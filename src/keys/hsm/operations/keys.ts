@@ -1,6 +1,9 @@
 /**
  * The HSM's handlers that list, share and delete keys. This file also has the messages that generate, wrap
  * and unwrap AES-256 keys without PKCS #11 templates, which custom key stores use.
+ *
+ * The *vault* holds the HSM's stored objects, and the cluster's HSMs are its *members*. A *receipt* is a
+ * signed record of an export or a deletion. A *device* is a hardware HSM that holds the cluster's keys.
  */
 import { createSecretKey } from 'node:crypto';
 import { recipientKey } from '../../../base/crypto/public-key.ts';
@@ -31,6 +34,7 @@ type Names =
   | 'wrapKey'
   | 'unwrapKey'
   | 'listExports';
+/** The properties of a new key, apart from its material. */
 type Described = Omit<NewKey, 'material'>;
 
 const MAX_PAGE = 500;
@@ -186,8 +190,8 @@ export function keyOperations(parts: Hsm): Operations<Names> {
     },
 
     listExports({ handle }, session) {
-      // Receipts may stay after the key is deleted. Its owner is unknown then, and they contain no secret, so
-      // any user may read them.
+      // Receipts may stay after the key is deleted. The key's owner is then unknown, and receipts contain no
+      // secret, so any user may read them.
       const exists = session.objects.has(handle) || vault.get('key', handle) !== undefined;
       return { receipts: keys.exports(receiptPrefix(exists ? keys.owned(handle, session) : { handle })) };
     },

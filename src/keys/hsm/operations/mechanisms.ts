@@ -106,7 +106,8 @@ export function mechanismOperations(parts: Hsm): Operations<Names> {
         impose(given, nested(parent.attributes, 'DERIVE_TEMPLATE'));
         if (!given.has('KEY_TYPE')) given.set('KEY_TYPE', encodeAttribute(CKK.GENERIC_SECRET));
         const size = (given.has('VALUE_LEN') && numberOf(given, 'VALUE_LEN')) || secret.length;
-        // Keys of 1, 2, 3 and more bytes would reveal the secret byte by byte.
+        // Refuse short keys that the user may not read. By deriving keys of 1, 2, 3 and more bytes, a user
+        // could guess the shared secret byte by byte.
         const isGuessable = size < MIN_SECRET_SIZE && !isReadable(given);
         if (size > secret.length || isGuessable || !isSecretSize(numberOf(given, 'KEY_TYPE'), size))
           throw attributeError(

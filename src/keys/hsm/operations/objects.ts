@@ -51,8 +51,8 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
   const { hsm, keys } = parts;
 
   /**
-   * Stores changed attributes on all members. Each attribute is a separate object in the vault, so concurrent
-   * changes on two members cannot undo each other.
+   * Stores changed attributes on all members (the cluster's HSMs). Each attribute is stored as a separate
+   * record, so concurrent changes on two members cannot undo each other.
    */
   const storeChanges = async (user: string, objects: readonly (readonly [HsmObject, Attributes])[]) => {
     hsm.requireAllMembers();
@@ -141,7 +141,8 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
 
     async copyObject({ handle, template }, session) {
       const object = keys.owned(handle, session);
-      // A copy of a wrapping key would not become trusted together with its original.
+      // A wrapping key cannot be copied, because the copy would not become trusted together with its
+      // original.
       if (!isSet(object.attributes, 'COPYABLE') || keyUsages[object.usage] === 'wrap')
         throw new HsmError('prohibited', 'the object cannot be copied');
       const changes = new Map(changesTo(object, parseTemplate(template), true));
@@ -172,7 +173,8 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
           'key-usage',
           'a trusted key, or its private half, must be generated, stored, never extractable, and for wrapping only',
         );
-      // The private half may have been exported before it was deleted.
+      // Refuse a public key that was generated here but has no private half left. That half may have been
+      // exported before it was deleted.
       if (trusted && unwrapping.length === 0 && isSet(object.attributes, 'LOCAL'))
         throw new HsmError('key-usage', 'the private half of this key is no longer in the HSMs');
       const marked = [...unwrapping.filter((each) => each.handle !== object.handle), object];
@@ -189,7 +191,10 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
   };
 }
 
-/** Returns the only stored key that `trustKey` names. Throws `not-found`, `refused`. */
+/**
+ * Returns the one stored key that matches the handle and template of a `trustKey` request. Throws
+ * `not-found`, `refused`.
+ */
 export function findWrappingKey(
   keys: Keys,
   { handle, template }: Omit<RequestOf<'trustKey'>, 'trusted'>,

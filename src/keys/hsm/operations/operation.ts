@@ -30,7 +30,8 @@ export type Operations<N extends MessageName> = {
 };
 
 /**
- * The audit opcode for each refused message. Successful operations write their own entry before any change.
+ * The event name (opcode) under which the refusal of each message is written to the HSM's audit log.
+ * Successful operations write their own entry before any change.
  */
 export const refusalOpcodes: Partial<Record<MessageName, Opcode>> = {
   createUser: 'CREATE_USER',
@@ -60,7 +61,7 @@ export const refusalOpcodes: Partial<Record<MessageName, Opcode>> = {
   trustKey: 'SET_ATTRIBUTES',
 };
 
-/** The messages that key stores send for each use of a key. */
+/** The messages that custom key stores send for each use of a key. */
 export const keyStoreMessages: readonly MessageName[] = [
   'kmsEncrypt',
   'kmsDecrypt',
@@ -80,7 +81,7 @@ export const removals: readonly Opcode[] = [
   'UNSHARE_KEY',
 ];
 
-/** Returns the value with this index. Throws `refused` if there is none. */
+/** Returns the value with this index. Throws `refused` if the index is out of range. */
 export function valueAt<T>(values: readonly T[], index: number, what: string): T {
   const value = values[index];
   if (value === undefined) throw new HsmError('refused', `no such ${what}`);

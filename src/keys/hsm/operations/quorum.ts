@@ -26,6 +26,7 @@ export function quorumOperations({ hsm, quorum }: Hsm): Operations<Names> {
         requireAdministratorsFor(vault, size);
         if (size === before.size) return;
         audit.write('SET_QUORUM', { user: session.user, details: { size } });
+        // `since` is the time from which the quorum has had at least its present size.
         const since = size > before.size ? Date.now() : before.since;
         const missed = await hsm.commit(() => vault.put('quorum', 'quorum', { size, since }));
         if (missed.length > 0)

@@ -28,14 +28,15 @@ type Names =
 const MAX_RANDOM = 1024;
 /**
  * The limit on encryptions with one key on this HSM. SP 800-38D, section 8.3, allows 2^32 random IVs for a
- * key, which the few members of a cluster share.
+ * key, which the few HSMs of a cluster share.
  */
 const MAX_RANDOM_IVS = 2 ** 28;
 const NOTHING = Buffer.alloc(0);
 
 /**
  * Returns the cryptographic handlers. With keys in software they are synchronous, because ciphertext buffers
- * are reused between calls. With keys in a device they wait for their turn, with a copy of the request.
+ * are reused between calls. With keys in a hardware HSM (`device`) they wait for their turn, with a copy of
+ * the request.
  */
 export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
   const { uses } = hsm;
@@ -117,6 +118,7 @@ export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
       const key = keys.forUse(handle, session, 'kms');
       requireSizes(sealed, aad, MAX_CIPHERTEXT);
       return andThen(open(key, sealed, aad), (plaintext) => {
+        // `check` marks a dry run, which returns no plaintext and does not count as a use.
         if (!check) return { plaintext, uses: uses.count(handle) };
         plaintext.fill(0);
         return { plaintext: NOTHING, uses: 0 };

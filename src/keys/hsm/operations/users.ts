@@ -12,11 +12,15 @@ import { type Hsm, type Operations, valueAt } from './operation.ts';
 
 type Names = 'createUser' | 'deleteUser' | 'listUsers' | 'changePassword' | 'discardPassword';
 
-/** Returns the handlers that manage users and their passwords. */
+/**
+ * Returns the handlers that manage an HSM cluster's users and their passwords. The cluster's HSMs are its
+ * *members*, and its *quorum* is the number of administrators who must approve a sensitive action.
+ */
 export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
   const { vault, audit } = hsm;
   const { sessions } = hsm.parts;
 
+  // Signs a record of a password change, which lists the members that it has reached and missed.
   const receiptOf = (
     by: Session,
     ofUser: string,
@@ -45,7 +49,7 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
 
   /**
    * Throws `busy` unless the user still has this password version. A deletion or reset can lose against a
-   * concurrent one by another administrator, or against a change on a member that runs 0.5.0. A connected
+   * concurrent change by another administrator, or against a change on a member that runs 0.5.0. A connected
    * member sends its changes before it acknowledges this one, so the winner is known after the commit.
    */
   const requireStillAt = (user: string, version: string | undefined): void => {
@@ -67,7 +71,7 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
 
   /**
    * Deletes an administrator. This needs all members even without a quorum, because an absent member may just
-   * have set one.
+   * have set a quorum.
    */
   const removeAdministrator = (user: string, by: Session): Promise<void> => {
     const { size } = quorum;
@@ -92,7 +96,7 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
       users.requireQuota();
       audit.write('CREATE_USER', { user: session.user, details: { name: user, role: chosen } });
       await hsm.commit(() => {
-        // Shares can outlive a user if its deletion was interrupted, or if another member added one
+        // Shares can outlive a user if its deletion was interrupted, or if another member added a share
         // concurrently.
         removeShares(user);
         vault.put('user', user, made);

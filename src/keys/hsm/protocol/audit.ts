@@ -1,7 +1,8 @@
 /**
  * The audit log of an HSM (docs/internals/formats/hsm-store.md, "Audit log"). Each line has canonical JSON, a
- * tab and a signature, and the JSON has the hash of the line before it. The HSM's identity key signs. An HSM
- * without keys (locked, zeroized) writes `-`: the next signature covers such lines through the hash chain.
+ * tab and a signature, and the JSON has the hash of the line before it. The HSM signs each line with its own
+ * private key, its *identity*. An HSM without keys (locked, zeroized) writes `-` instead of a signature. The
+ * next signature covers such lines through the hash chain.
  */
 import { createHash, createPublicKey, verify } from 'node:crypto';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';

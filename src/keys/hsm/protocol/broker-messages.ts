@@ -1,7 +1,7 @@
 /**
  * The requests that an HSM sends to its broker, the process that has loaded the PKCS #11 module of a hardware
- * HSM (link.ts). Keys are named by their labels in the token. Every failure of the hardware is reported as
- * the error `device`.
+ * HSM (a PKCS #11 *token*). Keys are named by their labels in the token. Every failure of the hardware is
+ * reported as the error `device`.
  */
 import { bytes, flag, list, struct, text, u8, u32 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
@@ -9,7 +9,7 @@ import type { Construction } from '../../pkcs11/construction.ts';
 
 /**
  * The time after which an unfinished call counts as a failure of the hardware. Even with the time in the
- * queue, it is shorter than the timeout of key stores, so that they receive the reason.
+ * queue, it is shorter than the timeout of custom key stores, so that they receive the reason.
  */
 export const CALL_MS = 7_000;
 /** The cipher constructions. Messages identify one by its index. */

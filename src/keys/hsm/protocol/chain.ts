@@ -19,8 +19,8 @@ export const CLUSTER_ORGANIZATION = 'Lockholm HSM cluster';
 /** OU in the certificate of a cluster key that replaced another. */
 export const CLUSTER_KEY_UNIT = 'cluster-key';
 /**
- * How often a cluster's key can be replaced, including the replacement at activation. Every receipt has the
- * whole chain, and 100 receipts must fit into a frame.
+ * How often a cluster's key can be replaced, including the replacement at activation. Every receipt (a
+ * statement that an HSM has signed) includes the whole chain, and 100 receipts must fit into one message.
  */
 export const MAX_KEY_REPLACEMENTS = 6;
 
@@ -37,8 +37,8 @@ export interface HsmCertificate {
   /** The fingerprints of the key that issued it and of that key's predecessors, newest first. */
   readonly clusterKeys: readonly string[];
   /**
-   * The `renewalHash` of the certificates that an administrator has installed. Undefined while the first ones
-   * apply.
+   * The `renewalHash` of the certificates that an administrator has installed. Undefined if the certificates
+   * were never renewed.
    */
   readonly renewal: string | undefined;
 }
@@ -118,6 +118,7 @@ export const renewalHash = ({ certificate, trustAnchor }: Certification): string
     .update(parseCertificate(trustAnchor).raw)
     .digest('hex');
 
+/** Returns the `renewalHash` in the subject of an HSM's certificate, if it has one. */
 export const renewalIn = (hsm: X509Certificate): string | undefined => subjectOf(hsm).get('description');
 
 /** Returns when the first of the two certificates expires, in milliseconds since 1970. */
@@ -166,7 +167,7 @@ export function peerChain(socket: TLSSocket): readonly X509Certificate[] {
 export const splitChain = (pem: string): readonly string[] =>
   pem.split(/(?=-----BEGIN CERTIFICATE-----)/, MAX_KEY_REPLACEMENTS + 1);
 
-/** Like `parseCertificate`, for concatenated ones. */
+/** Parses concatenated PEM certificates without verifying them. Throws `untrusted` if one is malformed. */
 export const parseChain = (pem: string): readonly X509Certificate[] => splitChain(pem).map(parseCertificate);
 
 /**

@@ -1,6 +1,6 @@
 /**
  * The error codes with which an HSM refuses a request.
- * - `state`: not allowed in the current state (locked, not activated, behind, halted).
+ * - `state`: not allowed in the current state (locked, not activated, still catching up, halted).
  * - `not-allowed`: the user has the wrong role or does not own the key.
  * - `not-found`, `exists`: a user, key or member is missing, or already exists.
  * - `wrong-credential`: the user name, password or unlock code is wrong.
@@ -10,12 +10,12 @@
  * - `invalid-ciphertext`: decryption failed, whatever the cause.
  * - `wrapped-key`: the key cannot be unwrapped.
  * - `not-extractable`, `key-usage`: the key's attributes forbid the operation.
- * - `members-down`: some members cannot be reached.
+ * - `members-down`: some HSMs of the cluster (its members) cannot be reached.
  * - `refused`: a value is out of range.
  * - `busy`: there are too many concurrent requests.
  * - `full`: the disk is full or a quota is reached.
  * - `tampered`: stored data was altered.
- * - `device`: the device that holds the cluster's keys cannot be used.
+ * - `device`: the hardware HSM that holds the cluster's keys cannot be used.
  * - `needs-approval`: the request waits for a quorum of administrators. The message has its id.
  *
  * The other codes concern objects and mechanisms. `pkcs11Results` gives their meaning.
@@ -128,7 +128,9 @@ export class HsmError extends CodedError<HsmErrorCode> {
   /** Set for the errors that a caller must distinguish from others with the same code. */
   readonly detail: HsmErrorDetail | undefined;
 
-  /** `detail` is for errors that arise in the client. That of an HSM's refusal is read from its message. */
+  /**
+   * `detail` is for errors that arise in the client. The detail of an HSM's refusal is read from its message.
+   */
   constructor(code: HsmErrorCode, message: string, cause?: unknown, detail?: ClientErrorDetail) {
     super(code, message, cause);
     this.detail = detail ?? detailOfRefusal(code, message);
@@ -136,7 +138,8 @@ export class HsmError extends CodedError<HsmErrorCode> {
 }
 
 /**
- * The free bytes required before a change: more than it needs on this HSM, the other members and the host.
+ * The free disk space in bytes that is required before a change. It exceeds what the change writes on this
+ * HSM, the other members and the host.
  */
 export const CHANGE_SPACE = 64 * 1024;
 

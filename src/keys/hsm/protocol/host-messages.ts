@@ -1,6 +1,10 @@
 /**
  * The messages between an HSM and the host process that runs it (link.ts). The operator controls the host, so
- * no message contains a key in plaintext. The key of a backup is wrapped like the storage key.
+ * no message contains a key in plaintext. The key of a backup leaves the HSM only in wrapped form.
+ *
+ * An HSM's *store* is the set of encrypted files with its users and keys, written as a log of records. The
+ * host keeps a *rollback mark*, the log's latest position, so that outdated files are detected. The cluster's
+ * HSMs are its *members*. A *receipt* is a signed record of a key export, and a *device* is a hardware HSM.
  */
 
 import {
@@ -21,20 +25,22 @@ import { HANDLE, isTime, LINEAGE, quorumStatus } from './values.ts';
 /** A position in the log: the number of records, and the tag of the last one. */
 const position = { records: u64, tag: bytes } as const;
 
+/** The number of changes that each other member is known to have made. */
 const others = list(struct({ hsmId: text, changes: u64 }));
 
-/** How an HSM creates its store. Ignored if it already has one. */
+/** How an HSM creates its store. The value is ignored if the store exists. */
 export const bootstraps = ['first', 'join', 'restore'] as const;
 export type Bootstrap = (typeof bootstraps)[number];
 
 /** The number of the last entry of the audit log, and the SHA-256 of its line, hexadecimal. */
 export const auditHead = struct({ sequence: u64, hash: text });
 
-/** A receipt is about 2 KiB, and a page must fit into a frame of 1 MiB. */
+/** The most receipts in one reply. A receipt is about 2 KiB, and a page must fit into a frame of 1 MiB. */
 export const EXPORTS_PAGE = 100;
 export const UNWRAPPED_PAGE = 500;
 
-// The server stores these lists, and a tenant's machine may be hostile.
+// The following fields are validated, because the server stores their values, and a tenant's machine may be
+// hostile.
 const exportId = checked(text, 'id of an export', (value) => /^[0-9a-f]{16}\/[0-9a-f]{64}$/.test(value));
 const handle = checked(text, 'handle', (value) => HANDLE.test(value));
 const lineage = checked(text, 'lineage', (value) => LINEAGE.test(value));
@@ -101,7 +107,7 @@ export const toHsm = {
       /** Why the cluster's device cannot be used; otherwise empty. */
       deviceProblem: text,
       audit: auditHead,
-      /** Absent if there is no quorum. A locked HSM reads it from its superblock. */
+      /** Absent if there is no quorum. A locked HSM reads it from the unencrypted header of its store. */
       quorum: optional(quorumStatus),
     }),
   ),
@@ -128,7 +134,7 @@ export const toHsm = {
    */
   writeBackup: define(9, struct({ part: bytes }), empty),
   restore: define(10, struct({ clusterCertificate: text }), empty),
-  /** Lines of the audit log, as for clients. */
+  /** Returns up to `limit` lines of the HSM's audit log, starting at entry number `first`. */
   readAudit: define(11, struct({ first: u64, limit: u32 }), struct({ lines: list(text) })),
   /**
    * Returns up to 100 export receipts that follow the id `after`, including those of deleted keys. A receipt
@@ -146,11 +152,14 @@ export const toHsm = {
    * quota.
    */
   exportsRecorded: define(15, struct({ ids: list(text) }), empty),
-  /** Makes an HSM that is `behind` active if it has these changes, which are as in `start`. */
+  /**
+   * Updates the list `others` of `start`. An HSM in state `behind` becomes active if it has all those
+   * changes.
+   */
   recheckOthers: define(20, struct({ others }), empty),
   /**
-   * While the disk or the account is out of space, the audit log may grow only by a daily allowance. That
-   * bounds all files.
+   * While the disk or the account is out of space, the audit log may grow only by a daily allowance. Every
+   * change writes to the audit log, so that limits the other files too.
    */
   setDiskLow: define(21, struct({ isLow: flag }), empty),
   /**
@@ -171,8 +180,8 @@ export const toHost = {
   /** The HSM has entered another state; `describe` has the details. */
   changed: define(2, struct({ state: u8 }), empty),
   /**
-   * Requests a socket to the broker of the cluster's device, which arrives over IPC. Fails as `device` if
-   * there is none.
+   * Requests a socket to the broker, the process that drives the cluster's device. The socket arrives over
+   * IPC. Fails as `device` if the host has no such device.
    */
   broker: define(3, empty, empty),
 } as const;

@@ -8,7 +8,10 @@ const errors: LinkErrors<HsmErrorCode> = {
   failed: 'the HSM failed',
 };
 
-/** A link to or from an HSM, its host or its broker. Its calls reject with HsmError. */
+/**
+ * A request-and-reply connection to or from an HSM, its host, or its broker (the process that drives a
+ * hardware HSM). Its calls reject with HsmError.
+ */
 export class HsmLink<Out extends Table> extends Link<Out, HsmErrorCode> {
   constructor(socket: Socket, table: Out, options: LinkOptions) {
     super(socket, table, errors, options);

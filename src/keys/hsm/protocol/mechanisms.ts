@@ -23,7 +23,7 @@ export const mechanism = struct({
   counterBits: optional(u32),
   /** PSS and OAEP: a CKM number of `hashes`. */
   hash: optional(u32),
-  /** PSS and OAEP: a CKG number. OAEP needs the one of `hash`. */
+  /** PSS and OAEP: a CKG number. For OAEP, it must name the same hash function as `hash`. */
   mgf: optional(u32),
   /** PSS: in bytes. */
   saltLength: optional(u32),
@@ -102,6 +102,7 @@ export const schemes = {
 } as const;
 export type Scheme = keyof typeof schemes;
 
+/** The properties of one mechanism. */
 export interface MechanismRow {
   readonly scheme: Scheme;
   /** The hash that the mechanism applies to its input, if any. */
@@ -114,6 +115,7 @@ type MechanismFunction = (typeof schemes)[Scheme]['functions'][number];
 export const mechanismFunctions = ({ scheme, functions }: MechanismRow): readonly MechanismFunction[] =>
   functions ?? schemes[scheme].functions;
 
+/** Returns the entries of a scheme for each hash. `types` has their CKM numbers, in the order of `hashes`. */
 const withHashes = (scheme: Scheme, types: readonly number[]) =>
   (Object.keys(hashes) as Hash[]).map((hash, index) => [types[index] as number, { scheme, hash }] as const);
 
@@ -122,8 +124,8 @@ export const mechanisms: ReadonlyMap<number, MechanismRow> = new Map<number, Mec
   [CKM.AES_KEY_GEN, { scheme: 'aes-generate' }],
   [CKM.GENERIC_SECRET_KEY_GEN, { scheme: 'secret-generate' }],
   [CKM.RSA_PKCS_KEY_PAIR_GEN, { scheme: 'rsa-generate' }],
-  // Programs for CloudHSM ask for this one. The key is generated in the same way, and reports the mechanism
-  // above.
+  // Programs for CloudHSM use this mechanism. The key is generated in the same way as with
+  // RSA_PKCS_KEY_PAIR_GEN, and reports that mechanism.
   [CKM.RSA_X9_31_KEY_PAIR_GEN, { scheme: 'rsa-generate' }],
   [CKM.EC_KEY_PAIR_GEN, { scheme: 'ec-generate' }],
   [CKM.EC_EDWARDS_KEY_PAIR_GEN, { scheme: 'edwards-generate' }],

@@ -1,11 +1,13 @@
 /**
  * Every message between clients and HSMs, defined once for both (docs/internals/formats/hsm-protocol.md).
  * Only clients send requests. A stored key leaves the HSM only if it is extractable, only to its owner, and
- * only with a receipt.
+ * only with a *receipt*, a record that the HSM signs. The HSMs of a cluster are its *members*. A locked HSM
+ * needs the tenant's *unlock code* to decrypt its *store*, the files with its users and keys, whose
+ * unencrypted header is the *superblock*.
  *
  * `who` is the role that may send a message (`anyone` needs no login), and `when` is the state that the HSM
  * must be in. Times are milliseconds since 1970, handles are 16 hexadecimal digits, and hashes are SHA-256.
- * quorum/guards.ts states for each message whether it needs the approval of a quorum.
+ * quorum/guards.ts states for each message whether it needs the approval of a quorum of administrators.
  */
 
 import { bytes, type FieldType, flag, list, struct, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
@@ -17,14 +19,17 @@ import { keyInfo, memberInfo, userInfo } from './values.ts';
 
 /** The ALPN name of this protocol within TLS (RFC 7301). */
 export const ALPN = 'lockholm-hsm/2';
-/** An HSM also accepts this name, because the commands of 0.5.0 offer no other to read its identity. */
+/**
+ * An HSM also accepts this name, because the CLI of version 0.5.0 offers only this name when it reads an
+ * HSM's identity.
+ */
 export const FORMER_ALPN = 'lockholm-hsm/1';
 
 export type Who = 'anyone' | 'user' | 'admin' | 'crypto-user';
 export type When = 'any' | 'locked' | 'initialized' | 'active';
 
 const handle = { handle: text } as const;
-/** `uses`: how often this HSM used the key in this session. */
+/** `uses`: how often this HSM has used the key since it was unlocked. */
 const uses = { uses: u64 } as const;
 const keyAndMechanism = { ...handle, mechanism } as const;
 const page = { after: text, limit: u32 } as const;
@@ -56,7 +61,7 @@ export const messages = {
       reason: text,
       session: text,
       identity: bytes,
-      /** The generation of the superblock; 0 before a login. */
+      /** The write counter of the superblock; 0 before a login. */
       generation: u64,
     }),
   ),
@@ -105,8 +110,8 @@ export const messages = {
   deleteUser: define(11, 'admin', 'active', struct({ user: text }), empty),
   listUsers: define(12, 'user', 'active', empty, struct({ users: list(struct(userInfo)) })),
   /**
-   * Changes the user's own password; an administrator may change any. Ends the other sessions of the user on
-   * all members.
+   * Changes the user's own password; an administrator may change any user's password. Ends the other sessions
+   * of the user on all members.
    */
   changePassword: define(
     13,
@@ -147,8 +152,8 @@ export const messages = {
     struct({ clusterKey: text, notReached: list(text) }),
   ),
   /**
-   * Installs a new certificate (PEM) for the key and subject of the cluster's first one. The CA may be a new
-   * one.
+   * Installs a new certificate (PEM) with the key and subject of the cluster's first certificate. The CA may
+   * differ from the first CA.
    */
   renewCertificate: define(
     18,
@@ -157,16 +162,17 @@ export const messages = {
     struct({ certificate: text, trustAnchor: text }),
     struct({ notReached: list(text) }),
   ),
-  /** `mode` indexes modes. */
+  /** Chooses manual or automatic unlock. `mode` is an index into `modes`. */
   setMode: define(23, 'admin', 'active', struct({ mode: u8 }), empty),
-  /** `answer` indexes tamperAnswers. */
+  /** Chooses the response to tampering. `answer` is an index into `tamperAnswers`. */
   setTamperAnswer: define(24, 'admin', 'active', struct({ answer: u8 }), empty),
   /** Erases this HSM. `hsmId` MUST be its own id, to prevent mistakes. */
   zeroize: define(25, 'admin', 'active', struct({ hsmId: text }), empty),
   /** Lines of this HSM's audit log from entry `first` on, at most `limit` (protocol/audit.ts). */
   readAudit: define(26, 'user', 'active', struct({ first: u64, limit: u32 }), struct({ lines: list(text) })),
   /**
-   * Tries the PIN once on the cluster's device, and stores it if it is right. Returns the name of the device.
+   * Tries the PIN once on the cluster's hardware HSM (its device), and stores it if it is right. Returns the
+   * name of the device.
    */
   setDevicePin: define(29, 'admin', 'active', struct({ pin: text }), struct({ device: text })),
 
@@ -342,7 +348,7 @@ export const messages = {
   ),
   /** C_SetAttributeValue, for the owner. If one attribute is refused, none is changed. */
   setAttributes: define(75, 'crypto-user', 'active', struct({ ...handle, template }), empty),
-  /** C_CopyObject, for the owner. The copy has the same lineage. */
+  /** C_CopyObject, for the owner. The copy has the same lineage, the id that a key shares with its copies. */
   copyObject: define(76, 'crypto-user', 'active', struct({ ...handle, template }), struct(handle)),
   /**
    * Sets CKA_TRUSTED of the only stored key that matches `template` and, unless it is empty, `handle`. If
@@ -434,7 +440,7 @@ export type MessageName = keyof Messages;
 export type RequestOf<N extends MessageName> = FieldType<Messages[N]['request']>;
 export type ReplyOf<N extends MessageName> = FieldType<Messages[N]['reply']>;
 
-/** Messages from this code on are for applications, and wait while key stores are busy. */
+/** Messages from this code on are for applications, and wait while custom key stores keep the HSM busy. */
 export const FIRST_APPLICATION_CODE = messages.createObject.code;
 
 /** The maximum frame size before a login, in bytes. Every message that needs no login fits. */

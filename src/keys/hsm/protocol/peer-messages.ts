@@ -1,7 +1,7 @@
 /**
- * The messages between members of a cluster (docs/internals/formats/hsm-protocol.md). They run in TLS 1.3, in
- * which both members authenticate with their identity keys, so hosts and networks see only ciphertext. Both
- * ends can send requests.
+ * The messages between the HSMs (members) of a cluster (docs/internals/formats/hsm-protocol.md). They run in
+ * TLS 1.3, in which both members authenticate with their identity keys, so hosts and networks see only
+ * ciphertext. Both ends can send requests.
  */
 import { bytes, flag, list, struct, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
@@ -9,6 +9,7 @@ import { define, empty } from '../../../base/wire/link.ts';
 /** The ALPN name of this protocol within TLS (RFC 7301). */
 export const PEER_ALPN = 'lockholm-hsm-peer/1';
 
+/** For each HSM (`origin`), the sequence number of its last change that the sender has stored. */
 const held = list(struct({ origin: text, sequence: u64 }));
 
 /**
@@ -40,7 +41,7 @@ export const peerMessages = {
    * - `version`: the newest version that the sender supports. Both ends use the lower of the two.
    * - `held`: the last change that the sender has stored from each HSM. If the recipient lacks some of its
    *   own changes, it was rolled back, and halts.
-   * - `joining`: the sender has no store yet.
+   * - `joining`: the sender is a new HSM, and has none of the cluster's data yet.
    */
   meet: define(
     1,
@@ -58,11 +59,15 @@ export const peerMessages = {
    */
   changes: define(2, struct({ changes: list(struct(change)) }), empty),
   /**
-   * Every missing change has been sent; from here on new ones follow as they are made. `held`: as in `meet`,
-   * at that time. Changes that the other end still does not have were replaced by newer ones.
+   * Every missing change has been sent; from here on new ones follow as they are made. `held` lists the
+   * changes that the sender had stored at that time. Changes that the other end still does not have were
+   * replaced by newer ones.
    */
   caughtUp: define(3, struct({ held }), empty),
-  /** Whether the other end is making a change that excludes others (unlocked-hsm.ts, `exclusively`). */
+  /**
+   * Whether the other end is making a change that only one member may make at a time (unlocked-hsm.ts,
+   * `exclusively`).
+   */
   isExclusive: define(4, empty, struct({ isExclusive: flag })),
   /** Whether the other end has this digest of all objects (files/vault.ts, `digest`). Since version 3. */
   compare: define(5, struct({ digest: bytes }), struct({ isSame: flag })),

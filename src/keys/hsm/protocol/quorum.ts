@@ -20,7 +20,10 @@ import { isTime, keyOrigins, MAX_USERS, modes, quorumSize, tamperAnswers, userRo
 /** A request and its approvals expire this long after the first attempt. */
 export const REQUEST_LIFETIME_MS = 24 * 60 * 60 * 1000;
 export const MAX_REQUESTS_OF_USER = 16;
-/** A request has at most four labels of 1 KiB, and a page must fit into a frame of 1 MiB. */
+/**
+ * The most requests in one reply. A request has at most four labels of 1 KiB, and a page must fit into a
+ * frame of 1 MiB.
+ */
 export const REQUESTS_PAGE = 50;
 
 const time = checked(u64, 'time', isTime);
@@ -70,7 +73,10 @@ const ofUser = struct({ user: text, role: oneOf(userRoles) });
 
 /** The actions that need approval. Their order is part of the format. */
 const actions = {
-  /** `mechanism` is as in a receipt. With CLEAR the requester reads the key, and there is no recipient. */
+  /**
+   * `mechanism` names the wrapping algorithm. With CLEAR the requester reads the key in plaintext, and there
+   * is no recipient.
+   */
   export: struct({ key: keyShown, mechanism: text, recipient: optional(keyShown) }),
   trustKey: struct({ key: keyShown, trusted: flag }),
   createUser: ofUser,
@@ -117,7 +123,8 @@ export const pendingRequest = struct({
 export type PendingRequest = FieldType<typeof pendingRequest>;
 
 /**
- * Returns the message of the error `needs-approval`. Its start is part of the protocol: see error-details.ts.
+ * Returns the message of the error `needs-approval`. Its start must not change, because clients parse the id
+ * from it.
  */
 export const needsApprovalMessage = (id: string, missing: number): string =>
   `request ${id} needs the approval of ${missing} more administrator${missing === 1 ? '' : 's'}: ` +

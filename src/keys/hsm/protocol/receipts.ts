@@ -1,6 +1,7 @@
 /**
- * Receipts: statements that an HSM signs as evidence (docs/internals/formats/hsm-protocol.md). A receipt has
- * canonical JSON, an ECDSA P-256 signature with SHA-256 over a fixed prefix and the JSON, and the
+ * Receipts: statements that an HSM signs as evidence of a key export, a key deletion, a password change, or
+ * the approval of a new member (an HSM of the cluster) (docs/internals/formats/hsm-protocol.md). A receipt
+ * has canonical JSON, an ECDSA P-256 signature with SHA-256 over a fixed prefix and the JSON, and the
  * certificates to verify it. It stays valid for years, because it is verified at the time that it states.
  */
 import { verify, type X509Certificate } from 'node:crypto';
@@ -20,6 +21,7 @@ import type { KeyOrigin, KeyUsage } from './values.ts';
 
 export const RECEIPT_PREFIX = 'lockholm-hsm-receipt-v1\0';
 
+/** The fields that every statement has. */
 interface Stated {
   readonly version: 1;
   readonly clusterId: string;
@@ -77,7 +79,8 @@ export interface PasswordStatement extends Stated {
   readonly notReached: readonly string[];
 }
 /**
- * An administrator approved an HSM by the fingerprint of its identity key. `user` is empty if the host did.
+ * An administrator approved an HSM by the fingerprint of its identity key. `user` is empty if the host
+ * approved it automatically.
  */
 interface ApprovalStatement extends Stated {
   readonly type: 'approval';
@@ -138,8 +141,8 @@ export function readFamilyReceipt(encoded: Uint8Array, family: string, clusterKe
 const OF_ANOTHER_CLUSTER = 'it does not chain to the certificate of the cluster';
 
 /**
- * Verifies a receipt's signer and signature, and only then parses the statement. An attacker can sign any
- * text with a certificate of their own.
+ * Verifies a receipt's signer and signature, and only then parses the statement. The order matters, because
+ * an attacker can sign any text with a certificate of their own.
  */
 function readSigned(
   encoded: Uint8Array,

@@ -1,6 +1,9 @@
 /**
  * The enumerations, record types and limits of the HSM protocol. Messages encode an enumerated value as its
  * index in one of these lists.
+ *
+ * An HSM's *store* is the set of encrypted files with its users and keys, and the HSMs of a cluster are its
+ * *members*. A *receipt* is the signed record of a key export.
  */
 import {
   bytes,
@@ -100,8 +103,8 @@ export type WrapMechanism = (typeof wrapMechanisms)[number];
 export const userInfo = { user: text, role: u8, failures: u32, sessions: u32 } as const;
 
 /**
- * A cluster member. `position` is its last change that is stored here. `online` is also true for this HSM
- * itself.
+ * A cluster member. `position` is the sequence number of its last change that this HSM has stored. `online`
+ * is also true for this HSM itself.
  */
 export const memberInfo = {
   hsmId: text,
@@ -150,13 +153,14 @@ export const isTime = (time: number): boolean =>
   Number.isInteger(time) && time >= 0 && time < Date.UTC(10_000);
 export const MAX_PIN = 256;
 export const MAX_USERS = 1024;
-/** The stored objects of a cluster, including certificates. */
+/** The most objects that a cluster may store, including certificates. */
 export const MAX_KEYS = 3300;
 export const MAX_OBJECTS_OF_SESSION = 1024;
 export const MAX_SESSION_OBJECTS_OF_USER = 4096;
 export const MAX_SESSION_OBJECTS = 8192;
 /**
- * The bytes of all attributes of an object. With MAX_KEYS and MAX_EXPORTS, a cluster must fit into a backup.
+ * The maximum size in bytes of all attributes of an object. With MAX_KEYS and MAX_EXPORTS, a cluster must fit
+ * into a backup.
  */
 export const MAX_OBJECT_SIZE = 8 * 1024;
 export const MAX_LABEL_SIZE = 1024;
@@ -164,7 +168,7 @@ export const MAX_EXPORTS = 10_000;
 export const MAX_EXPORTS_OF_KEY = 100;
 /** Every stored key has room for the receipts of this many recipients, outside the quota of its owner. */
 export const RESERVED_EXPORTS_OF_KEY = 2;
-/** The crypto users have equal quotas of the other receipts, of at most MAX_EXPORTS_OF_USER. */
+/** The room for all other receipts. The crypto users share it equally, up to MAX_EXPORTS_OF_USER each. */
 export const MAX_UNRESERVED_EXPORTS = MAX_EXPORTS - RESERVED_EXPORTS_OF_KEY * MAX_KEYS;
 export const MAX_EXPORTS_OF_USER = 1000;
 /**
@@ -175,7 +179,10 @@ export const ROUTINE_PART_OF_QUOTA = 1 / 5;
 export const MAX_ROUTINE_EXPORTS_OF_KEY = 10;
 export const MAX_SESSIONS = 900;
 
-/** CloudHSM's quorums have the same limit. A size of 1 means that there is no quorum. */
+/**
+ * The most administrators whose approval can be required, as in CloudHSM. A size of 1 means that there is no
+ * quorum.
+ */
 export const MAX_QUORUM = 8;
 export const quorumSize = checked(u8, 'size of a quorum', (size) => size >= 1 && size <= MAX_QUORUM);
 

@@ -1,6 +1,7 @@
 /**
- * Describes actions that need the approval of a quorum, for the approvers and for the audit log. Descriptions
- * are built from the HSM's own data, so that a requester cannot misrepresent an action.
+ * Describes actions that need the approval of a quorum of HSM administrators, for the approvers and for the
+ * audit log. Descriptions are built from the HSM's own data, so that a requester cannot misrepresent an
+ * action.
  */
 import type { AuditFacts } from '../files/audit-log.ts';
 import type { Vault } from '../files/vault.ts';
@@ -13,6 +14,7 @@ import { keyOrigins } from '../protocol/values.ts';
 /** Describes a key. Its owner can relabel and copy it, so the description includes the original label. */
 export function showKey(vault: Vault, key: HsmObject): KeyShown {
   const { handle, lineage, label, owner, neverExtractable, extension } = key;
+  // The stored record of the key, or of its original if it is a copy. That record has the first label.
   const first = vault.get('key', extension?.original || handle) ?? (extension?.original ? undefined : key);
   return {
     handle,

@@ -9,7 +9,7 @@ import { type QuorumStatus, userRoles } from '../protocol/values.ts';
 
 type User = ValueOf<'user'>;
 
-/** The part of the vault that is read here. */
+/** Read access to the HSM's stored objects. */
 interface Objects {
   get<K extends KindName>(kind: K, id: string): ValueOf<K> | undefined;
   entries<K extends KindName>(kind: K): Iterable<readonly [string, ValueOf<K>]>;
@@ -18,10 +18,13 @@ interface Objects {
 /** The suffix of a password's version that marks the password as chosen by its user. */
 const OWN_PASSWORD = '/own';
 
-/** Whether an administrator chose their own password. If not, the person who set it could approve as both. */
+/**
+ * Whether an administrator chose their own password. If not, the person who set it could approve in their own
+ * name and in this administrator's.
+ */
 export const hasOwnPassword = ({ version }: User): boolean => version.endsWith(OWN_PASSWORD);
 
-/** Returns an administrator for which `hasOwnPassword` holds. */
+/** Returns the user with their password marked as chosen by themselves. */
 export const withOwnPassword = (user: User): User => ({ ...user, version: user.version + OWN_PASSWORD });
 
 export const isAdministrator = ({ role }: User): boolean => userRoles[role] === 'admin';
@@ -59,7 +62,10 @@ export function requireAdministratorsFor(vault: Objects, size: number): void {
     );
 }
 
-/** Throws `refused` unless there would still be more administrators than the quorum without one of them. */
+/**
+ * Throws `refused` unless the administrators would still outnumber the quorum after one administrator is
+ * deleted.
+ */
 export function requireSpareAdministrator(vault: Objects): void {
   const { size, administrators } = describeQuorum(vault);
   if (size > 1 && administrators.length - 1 <= size)

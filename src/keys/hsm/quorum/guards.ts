@@ -1,6 +1,6 @@
 /**
  * Specifies for every client message whether it needs the approval of a quorum of administrators. The table's
- * type requires a row for each message, so a new message does not compile until it has one.
+ * type requires an entry for each message, so a new message does not compile until it has a rule.
  */
 import { findWrappingKey } from '../operations/objects.ts';
 import { type Hsm, valueAt } from '../operations/operation.ts';
@@ -20,7 +20,7 @@ import type { Attempt } from './quorum.ts';
  * - `open`: the message needs no approval.
  * - `export`: the message can export a key, and keys/transfers.ts guards each export.
  * - A function returns what must be approved, or undefined if this request needs no approval. It is called
- *   only under a quorum. It refuses an invalid request at once, before administrators are asked.
+ *   only if the cluster has a quorum. It refuses an invalid request at once, before administrators are asked.
  */
 type Guard<Request> =
   | 'open'
@@ -140,7 +140,7 @@ export const guards: { readonly [N in MessageName]: Guard<RequestOf<N>> } = {
 
 /**
  * Describes an attempt that sets a password. The approval is bound to the password only for an administrator,
- * because a key store's user gets a new random password in each attempt.
+ * because the user of a custom key store gets a new random password in each attempt.
  */
 function withPassword(
   type: 'createUser' | 'changePassword',

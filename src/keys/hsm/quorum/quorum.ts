@@ -1,11 +1,12 @@
 /**
- * Enforces the quorum of administrators (docs/internals/decisions/hsm-quorum.md). Without it, a crypto user
- * exports a key alone, and so does an administrator after resetting that user's password.
+ * Enforces the quorum of administrators (docs/internals/decisions/hsm-quorum.md). A quorum is the number of
+ * HSM administrators who must approve a sensitive action. Without a quorum, a crypto user can export a key
+ * alone, and so can an administrator after resetting that user's password.
  *
  * The first attempt of a guarded action is refused, and kept as a pending request under a random id.
  * Administrators log in to this HSM and approve the id. When the same user attempts exactly the same action
  * again, it runs, and the request is spent. Requests exist only in the memory of one HSM, so an approval
- * cannot be used a second time on another member, after a restart, or in a restored cluster.
+ * cannot be used a second time on another HSM of the cluster, after a restart, or in a restored cluster.
  */
 import { createHash } from 'node:crypto';
 import { randomBytes } from '../../../base/crypto/random.ts';
@@ -31,7 +32,7 @@ export interface Attempt {
   readonly password?: string;
 }
 
-/** Shows that the quorum allows an action. `approvers` is absent if the action needed none. */
+/** Shows that the quorum allows an action. `approvers` is absent if the action needed no approval. */
 export interface Approval {
   readonly approvers?: readonly string[];
 }
@@ -147,7 +148,10 @@ export class Quorum {
     return request;
   }
 
-  /** Drops the user's oldest request that no other user has approved. Throws `full` if there is none. */
+  /**
+   * Drops the user's oldest request that no other user has approved. Throws `full` if there is no such
+   * request.
+   */
   #evictOne(own: readonly Request[]): void {
     const oldest = own.find((each) => this.#approversOf(each).every((approver) => approver === each.user));
     if (oldest === undefined)

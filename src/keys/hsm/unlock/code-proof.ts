@@ -1,7 +1,8 @@
 /**
- * Proves that a client has the unlock code without sending it. The HSM wraps a new secret to the public key
- * of the code, and the client returns a key that is derived from the secret. An attacker who sends the wrap
- * of another key instead learns nothing about that key.
+ * Proves that a client has a cluster's unlock code (the tenant's secret that unlocks the HSMs) without
+ * sending it. The HSM wraps a new secret to the public key of the code, and the client returns a key that is
+ * derived from the secret. An attacker who poses as the HSM, and sends another wrapped key instead, learns
+ * nothing about that key.
  */
 import { type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';

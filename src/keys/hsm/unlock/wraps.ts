@@ -1,7 +1,8 @@
 /**
- * Wraps (encrypts) the storage key of an HSM, or the key of a backup, for each credential that may open it
- * (docs/internals/formats/hsm-store.md, "Wraps"). There are two credentials: the tenant's unlock code, and
- * the host secret, which is derived from the server's seal and allows automatic unlock.
+ * Wraps (encrypts) the storage key, which encrypts an HSM's files, or the key of a backup, for each
+ * credential that may open it (docs/internals/formats/hsm-store.md, "Wraps"). There are two credentials: the
+ * tenant's unlock code, and the host secret, which is derived from the server's seal and allows automatic
+ * unlock.
  */
 import {
   createPrivateKey,
@@ -16,6 +17,7 @@ import { derive, type KdfLabel, kdfLabel } from '../../../base/crypto/kdf.ts';
 import { randomBytes } from '../../../base/crypto/random.ts';
 
 export const wrapKinds = ['unlock-code', 'host-secret'] as const;
+/** One encrypted copy of a key. `kind` is an index into `wrapKinds`. */
 export interface Wrap {
   readonly kind: number;
   readonly data: Uint8Array;

@@ -21,6 +21,7 @@ export class LoginLimit {
   readonly #now: () => number;
   readonly #unknownSources = new TokenBucket(PER_UNKNOWN_SOURCES);
   readonly #sources = new LruCache<TokenBucket>(SOURCES);
+  /** The addresses from which a login has succeeded. */
   readonly #known = new LruCache<true>(SOURCES);
   /**
    * Serializes the attempts of each address. Otherwise correct passwords in parallel would use up the limit.

@@ -1,7 +1,8 @@
 /**
- * Password verifiers: scrypt (RFC 7914) with N = 2^14, r = 8, p = 1, which takes 16 MiB and about 40 ms. A
- * password of the maximum length is assumed to be random and is hashed only once. Attackers who keep scrypt
- * busy therefore cannot delay programs that use such a password.
+ * Hashes and checks the passwords of HSM users. The stored hash, a *verifier*, uses scrypt (RFC 7914) with N
+ * = 2^14, r = 8, p = 1, which takes 16 MiB and about 40 ms. A password of the maximum length is assumed to be
+ * random and is hashed only once. Attackers who keep scrypt busy therefore cannot delay programs that use
+ * such a password.
  */
 import { createHmac, scrypt, timingSafeEqual } from 'node:crypto';
 import { randomBytes } from '../../../base/crypto/random.ts';
@@ -10,6 +11,7 @@ import { HsmError } from '../protocol/errors.ts';
 const COST = { N: 16_384, r: 8, p: 1, maxmem: 32 * 1024 * 1024 };
 const VERIFIER_SIZE = 32;
 const SALT_SIZE = 16;
+/** The maximum length of a password, at which it is assumed to be random. */
 const RANDOM_LENGTH = 32;
 const MAX_RUNNING = 2;
 /** The limit on queued hashes. It exceeds the burst that unknown addresses are allowed (login-limit.ts). */
@@ -34,8 +36,8 @@ export const noPassword = (): Verifier => ({
 });
 
 /**
- * Checks a random password without scrypt. Earlier versions used scrypt for those too: `isPassword` checks
- * them.
+ * Checks a random password without scrypt. Earlier versions used scrypt for random passwords too, so
+ * `isPassword` must be tried if this returns false.
  */
 export const isRandomPassword = (password: string, { salt, verifier }: Verifier): boolean =>
   password.length === RANDOM_LENGTH && timingSafeEqual(hashOnce(password, salt), verifier);

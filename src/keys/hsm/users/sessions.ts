@@ -71,7 +71,10 @@ export class Sessions {
     return count;
   }
 
-  /** Ends the user's sessions whose password version differs from `version`, or all if it is undefined. */
+  /**
+   * Ends the user's sessions whose password version differs from `version`, or all of the user's sessions if
+   * `version` is undefined.
+   */
   endOthers(user: string, version: string | undefined): void {
     for (const session of [...this.#open]) {
       if (session.user === user && session.version !== version) session.end();

@@ -30,7 +30,7 @@ export async function newUser(role: UserRole, password: string): Promise<User> {
   return { role: userRoles.indexOf(role), version: newVersion(), ...(await newVerifier(password)) };
 }
 
-/** Returns the user with a verifier that no password matches. */
+/** Returns the user with a password hash that no password matches. */
 export const withoutPassword = ({ role }: User): User => ({ role, version: newVersion(), ...noPassword() });
 
 /** The client that logs in. */
@@ -50,7 +50,7 @@ export class Users {
   readonly #wrong: WrongCredentials;
   /** Consecutive failed logins by user, counted on this HSM since it was unlocked. */
   readonly #failures = new Map<string, number>();
-  /** Passwords of unknown users are checked against this verifier, so that they take the same time. */
+  /** Passwords of unknown users are checked against this password hash, so that they take the same time. */
   readonly #noUser = noPassword();
 
   constructor(hsm: UnlockedHsm) {
@@ -75,8 +75,8 @@ export class Users {
   }
 
   /**
-   * Returns the user. An unknown user gets the same answer after the same work as a wrong password. Rejects
-   * with `wrong-credential`, `too-many-tries`, `busy`.
+   * Checks a login, and returns the user. An unknown user causes the same error, after the same work, as a
+   * wrong password. Rejects with `wrong-credential`, `too-many-tries`, `busy`.
    */
   async authenticate(name: string, password: string, { source, hasUnlockCode }: HsmCaller): Promise<User> {
     let user = this.#find(name);

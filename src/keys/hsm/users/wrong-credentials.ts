@@ -9,7 +9,8 @@ import { HsmError } from '../protocol/errors.ts';
 const REPORT_MS = 60_000;
 
 /**
- * Counts the failures of one opcode. It has no timer: a later failure or `report` writes the pending count.
+ * Counts the failures of one operation, either unlock or login. It has no timer: a later failure or `report`
+ * writes the pending count.
  */
 export class WrongCredentials {
   readonly #opcode: 'UNLOCK' | 'LOGIN';

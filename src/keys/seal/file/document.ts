@@ -38,7 +38,9 @@ export interface ProgramSlot extends Wrapped {
   /** Whether the operator declared that a copy of the machine's disks is not enough to run the program. */
   readonly isOffDisk: boolean;
 }
+/** A ciphertext from a removed pkcs11 slot, which shows that the token's key has been used with AES-GCM. */
 export type GcmSample = Required<Pick<ProgramSlot, 'salt' | 'deviceWrapped'>>;
+/** A person who holds a Shamir share. `recipient` is their age public key. */
 export interface ShareHolder {
   readonly name: string;
   readonly recipient: string;
@@ -89,7 +91,10 @@ export interface SealKeys {
   readonly root: KeyObject;
   /** The root key that is being replaced. It is present only during a rotation. */
   readonly former?: KeyObject;
-  /** The host secrets of the HSM families that were created under earlier root keys. */
+  /**
+   * The secrets that unlock HSM clusters that were created under earlier root keys, by family (a cluster and
+   * the clusters restored from its backups).
+   */
   readonly hostSecrets: ReadonlyMap<string, KeyObject>;
 }
 

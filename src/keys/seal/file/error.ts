@@ -1,6 +1,6 @@
 /**
- * The error type of the seal, the file that protects the root key. It is separate from file.ts, so that a
- * slot's helper program does not load the code that unseals.
+ * The error type of the seal, the file that protects the root key. It is separate from file.ts, so that the
+ * helper program for PKCS #11 tokens does not load the code that unseals.
  */
 
 import { CodedError } from '../../../base/errors.ts';
@@ -10,7 +10,7 @@ import { CodedError } from '../../../base/errors.ts';
  * - `exists`: a seal would be overwritten.
  * - `missing`, `torn`, `format`: the seal is absent, damaged, or in an unknown format.
  * - `permissions`: other users can read, write or replace the seal.
- * - `unavailable`: a system call or a slot's program failed.
+ * - `unavailable`: a system call failed, or a program that supplies an unseal key failed.
  * - `refused`: a share, a key or a change is wrong.
  */
 export type SealErrorCode =

@@ -1,6 +1,9 @@
 /**
  * Creates, reads and replaces the seal file, which protects the root key. Writes are atomic and durable, and
  * reads check the permissions of the file and its folder. document.ts and format.ts define the content.
+ *
+ * Each *slot* of a seal is one unseal method. A *file slot* has its key in the seal file itself, so such a
+ * seal must be kept secret.
  */
 
 import { hash } from 'node:crypto';
@@ -36,6 +39,7 @@ import { SealError } from './error.ts';
 import { encodeSeal, parseSeal, ROOT_KEY_SIZE } from './format.ts';
 import { syncFolder } from './sync-folder.ts';
 
+/** Permission bits: any access by the group or other users, and (below) write access only. */
 const OTHERS = 0o077;
 const OTHERS_WRITE = 0o022;
 const STICKY = 0o1000;
@@ -58,8 +62,7 @@ function newPlainSeal(): Buffer {
 }
 
 /**
- * Durably creates the seal of a new data folder, by default of version 1. Throws SealError rather than
- * overwrite one.
+ * Durably creates the seal of a new data folder, by default of version 1. Throws SealError if a seal exists.
  */
 export function createSealFile(path: string, content: string | Buffer = newPlainSeal()): void {
   if (existsSync(path)) throw new SealError('exists', `${path} exists already; a seal is never overwritten.`);
@@ -159,7 +162,7 @@ export function requireOpened(seal: SealDocument, slot: Slot, slotKey: Uint8Arra
   return keys;
 }
 
-/** Unseals with the file slot. Throws SealError if the seal has none. */
+/** Unseals with the file slot. Throws SealError if the seal has no file slot. */
 export function openByFile(seal: SealDocument): SealKeys {
   const slot = seal.slots.find((each) => each.kind === 'file');
   if (slot === undefined)

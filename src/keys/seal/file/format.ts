@@ -4,7 +4,7 @@
  * - `lockholm-seal-file-v1`
  * - the root key in base64
  * - the first 16 bytes of HMAC-SHA-256(root key, "lockholm-seal-file-v1 check") in hexadecimal, which detect
- *   a torn write
+ *   an interrupted write
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 
@@ -31,8 +31,8 @@ export function encodeSeal(rootKey: Buffer): Buffer {
 }
 
 /**
- * Returns the root key or a problem: `format` if the text is not a version 1 seal, `torn` if it is a damaged
- * one. The caller erases key and text.
+ * Returns the root key or a problem: `format` if the text is not a version 1 seal, `torn` if the seal is
+ * damaged. The caller erases key and text.
  */
 export function parseSeal(text: Buffer): SealText {
   const firstLine = text.toString('ascii', 0, KEY_AT);

@@ -1,6 +1,7 @@
 /**
- * Derives host secrets from the root key. A host secret automatically unlocks the HSMs of one family of
- * clusters (docs/internals/formats/hsm-store.md, "Wraps").
+ * Derives host secrets from the root key. A host secret automatically unlocks the HSMs of one family, which
+ * is a cluster together with the clusters restored from its backups (docs/internals/formats/hsm-store.md,
+ * "Wraps").
  *
  * The derivation is SP 800-108r1, with the label `lockholm/hsm-host-secret/1` and the SHA-256 of the family's
  * name as context, so that a compromised HSM reveals nothing about another family's secret.
@@ -12,7 +13,10 @@ import type { SealKeys } from './document.ts';
 
 const label = kdfLabel('lockholm/hsm-host-secret/1', 32);
 
-/** Returns the family's 32-byte secret, which the caller erases. */
+/**
+ * Returns the family's 32-byte secret, which the caller erases. A secret that the seal has stored takes
+ * precedence. During a rotation, the secret is derived from the former root key.
+ */
 export const hostSecretOf = ({ root, former = root, hostSecrets }: SealKeys, family: string): Buffer =>
   hostSecrets.get(family)?.export() ?? derive(former, label, createHash('sha256').update(family).digest());
 

@@ -1,6 +1,7 @@
 /**
- * Implements the seal's quorum slots, in which several people must cooperate to unseal. The slot's key is
- * split into Shamir shares, and each share is encrypted to one share holder.
+ * Implements the quorum slots of the seal, the file that protects the root key. A slot is one unseal method,
+ * and a quorum slot needs several people to cooperate. The slot's key is split into Shamir shares, and each
+ * share is encrypted to one share holder.
  */
 import { hash, type KeyObject } from 'node:crypto';
 import { encryptToRecipient } from '../../../base/crypto/age.ts';

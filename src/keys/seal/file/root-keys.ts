@@ -7,7 +7,7 @@ import { newSecret } from '../../engine/key-handle.ts';
 import type { SealKeys } from './document.ts';
 import { ROOT_KEY_SIZE } from './format.ts';
 
-/** Returns the keys of a new seal, or of the generation after `keys`. */
+/** Returns the keys of a new seal, or, if `keys` is given, the keys that replace them in a rotation. */
 export const newSealKeys = (keys?: SealKeys): SealKeys =>
   keys === undefined
     ? { root: newSecret(), hostSecrets: new Map() }

@@ -30,6 +30,7 @@ const HANDSHAKE_MS = 10_000;
 const KEEP_ALIVE_MS = 30_000;
 const MAX_REPLIES = 8;
 const MAX_REPLY_SIZE = 16 * 1024;
+/** Reply types from this number on are errors. */
 const FIRST_ERROR = 2 ** 31;
 const FLAGS = handshakeFlags.fixedNewstyle | handshakeFlags.noZeroes;
 
@@ -97,7 +98,10 @@ export async function exchange(channel: Channel, { code, data }: OptionRequest) 
   throw new Error('not an NBD server');
 }
 
-/** Returns the option that opens an export. The empty name selects the attachment's own. */
+/**
+ * Returns the option that opens an export. The empty name selects the volume that the pre-shared key belongs
+ * to.
+ */
 export const goOption = (name: Buffer = Buffer.alloc(0)): OptionRequest => ({
   code: options.go,
   data: Buffer.concat([integer(4, name.length), name, integer(2, 0)]),

@@ -1,6 +1,8 @@
 /**
  * The server's side of NBD's fixed newstyle negotiation, in FORCEDTLS mode (doc/proto.md of the NBD project,
  * "Handshake" and "TLS support"). `greet` runs before the TLS handshake, and `negotiate` after it.
+ *
+ * Each client authenticates for one *attachment*, an attached volume, which is its only export.
  */
 import { FrameError, Reader } from '../../../base/wire/codec.ts';
 import type { Attachment } from '../attachments.ts';
@@ -74,6 +76,7 @@ export async function negotiate(
   for await (const option of readOptions(channel)) {
     if (option.code === options.exportName) {
       if (!isOwnName(option.data.toString(), attachment)) break;
+      // The protocol pads this reply with 124 zeros, unless the client has opted out.
       const padding = Buffer.alloc(flags & handshakeFlags.noZeroes ? 0 : 124);
       channel.send(Buffer.concat([sizeAndFlags(attachment), padding]));
       return extensions;
@@ -147,7 +150,8 @@ function describeExport({ reply }: Option, reader: Reader, attachment: Attachmen
   for (let left = 2 * (reader.u8() * 256 + reader.u8()); left > 0; left--) reader.u8();
   reader.end();
   reply(optionReplies.info, integer(2, infoTypes.export), sizeAndFlags(attachment));
-  // The minimum is 1 because mkfs.ext4 over nbdfuse writes parts of sectors.
+  // Send the minimum, preferred and maximum block size. The minimum is 1 because mkfs.ext4 over nbdfuse
+  // writes parts of sectors.
   reply(
     optionReplies.info,
     integer(2, infoTypes.blockSize),

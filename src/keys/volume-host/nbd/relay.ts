@@ -97,6 +97,7 @@ class Relay {
         reply(optionReplies.unsupported);
         continue;
       }
+      // Send the old option EXPORT_NAME to the host as GO, and convert the reply back below.
       const option = code === options.exportName ? goOption(data) : { code, data };
       const { replies, isAccepted } = await exchange(host, option);
       if (code !== options.exportName) for (const { type, body } of replies) reply(type, body);

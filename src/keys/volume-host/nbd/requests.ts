@@ -23,7 +23,7 @@ export interface NbdRequest {
   readonly flags: number;
   readonly command: number;
   readonly cookie: bigint;
-  /** Inexact above 2^53, which is far outside every image. */
+  /** Inexact above 2^53, which is far beyond the end of any volume. */
   readonly offset: number;
   readonly length: number;
 }
@@ -41,8 +41,8 @@ export function parseRequest(head: Buffer): NbdRequest {
 }
 
 /**
- * For each command: the flags that it accepts besides FUA, its maximum length, and the error for a range
- * beyond the end of the image ("Error values").
+ * For each command: the flags that it accepts besides FUA (force unit access), its maximum length, and the
+ * error for a range beyond the end of the volume ("Error values").
  */
 const rules = new Map<number, { flags: number; maxLength: number; outside: number }>([
   [commands.read, { flags: 0, maxLength: MAX_PAYLOAD, outside: nbdErrors.invalid }],

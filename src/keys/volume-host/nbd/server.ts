@@ -24,6 +24,7 @@ export interface NbdAddress {
 const HANDSHAKE_MS = 10_000;
 const CLOSE_MS = 1_000;
 const KEEP_ALIVE_MS = 30_000;
+/** How long a failure stays in the list of problems. */
 const FAILURE_MS = 10 * 60_000;
 const MAX_CONNECTIONS_PER_ATTACHMENT = 16;
 const LIMITS = { total: 8192, perSource: 8192, unauthenticated: 512, unauthenticatedPerSource: 256 };
@@ -38,9 +39,9 @@ export class NbdServer implements Observer, Disposable {
   readonly #limit = new ConnectionLimit<Socket>(LIMITS);
   readonly #sockets = new Set<Socket>();
   /**
-   * The context MUST have no certificate and resume no session. With either, a client could complete the
-   * handshake without the key of the identity that it has claimed. The key's hash is SHA-256, so the suite's
-   * must be too.
+   * The TLS context. It MUST have no certificate and resume no session. With either, a client could complete
+   * the handshake without the key of the identity that it has claimed. The key's hash is SHA-256, so the
+   * cipher suite must use SHA-256 too.
    */
   readonly #context = createSecureContext({
     minVersion: 'TLSv1.3',
@@ -120,6 +121,7 @@ export class NbdServer implements Observer, Disposable {
       const extensions = await negotiate(channel, attachment, flags);
       clearTimeout(deadline);
       const transmission = new Transmission(channel, attachment, extensions, this);
+      // Schedule the connection's work under the account that writes the volume, so that accounts take turns.
       await asParty(attachment.image.writer ?? SERVER_PARTY, () => transmission.run());
     } catch (error) {
       if (attachment === undefined) this.counters.refusedConnections += 1;

@@ -1,7 +1,8 @@
 /**
  * Serves the reads, writes and other requests of one NBD connection. Long requests run in pieces, so that a
  * connection uses little memory and blocks the event loop only briefly. Every change is durable before its
- * reply is sent, so FUA and flush have nothing to do.
+ * reply is sent, so the flag FUA (force unit access) and the command flush have nothing to do. The *image* is
+ * the volume's content, and a commit of its *pool* (the images under one data key) syncs its changes to disk.
  */
 
 import { isDiskFull } from '../../../base/outage.ts';
@@ -36,7 +37,10 @@ const READ_PIECE = 128 * 1024;
  */
 const MAX_WAITING = 128;
 const MAX_PREFETCHED_BYTES = 512 * 1024;
-/** This bounds the dirty pages of a connection, so that the kernel need not block its writes. */
+/**
+ * The most bytes to write between syncs. This bounds the dirty pages of a connection, so that the kernel need
+ * not block its writes.
+ */
 const MAX_UNSYNCED_BYTES = 64 * 1024 * 1024;
 /**
  * The buffer for incoming data. All connections share it, so its content is valid only until the next
@@ -174,6 +178,7 @@ export class Transmission {
     this.#replyWhenDurable(request, error);
   }
 
+  /** Syncs if too many written bytes are unsynced, and otherwise lets other work run if that is due. */
   #pace(written: number): Promise<void> | undefined {
     this.#unsyncedBytes += written;
     if (this.#unsyncedBytes < MAX_UNSYNCED_BYTES) return yieldIfDue();

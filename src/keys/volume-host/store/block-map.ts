@@ -1,7 +1,8 @@
 /**
- * The block map of an image (the content of a volume or snapshot), which gives the slot in the pool's files
- * that stores each block. The map is kept in memory in the format of its file: a header page, then pages of
- * entries (docs/internals/formats/volume.md).
+ * The block map of an image (the content of a volume or snapshot), which says where each block is stored.
+ * That place is a *slot* in the files of the image's *pool*, the set of images under one data key. The map is
+ * kept in memory in the format of its file: a header page, then pages of entries
+ * (docs/internals/formats/volume.md).
  */
 import { crc32 } from 'node:zlib';
 import { randomBelow } from '../../../base/crypto/random.ts';
@@ -9,12 +10,14 @@ import { ATOMIC_SIZE, BLOCK_SIZE, MAX_IMAGE_SIZE } from '../layout.ts';
 import { isZero } from './cipher.ts';
 
 export const PAGE_SIZE = ATOMIC_SIZE;
+/** The number of entries in a page. */
 const ENTRIES = 42;
 const ENTRY_SIZE = 12;
 /** A page begins with its checksum and its number. */
 const FIRST_ENTRY = 8;
 const MAGIC = 'LHVOLMAP';
 const FORMAT = 1;
+/** The flags in the header. A frozen image is read-only. */
 const ENCRYPTED = 1;
 const FROZEN = 2;
 
@@ -29,6 +32,7 @@ export interface Header {
   readonly version: number;
 }
 
+/** The slot of a block, and the version that the image had when it wrote the block. */
 export interface Entry {
   readonly slot: number;
   readonly version: number;
@@ -57,6 +61,7 @@ export class BlockMap {
   /** The position in the file of each page number. */
   readonly #positions = new Map<number, number>();
   #sortedPages: Uint32Array | undefined;
+  /** The positions in the file of the pages that are free. */
   readonly #unused: number[] = [];
   readonly #dirty = new Set<number>();
 

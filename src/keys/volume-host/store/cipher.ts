@@ -13,8 +13,8 @@ import { VolumeError } from '../errors.ts';
 import { ATOMIC_SIZE, DATA_KEY_SIZE, SECTOR_SIZE } from '../layout.ts';
 
 /**
- * Encrypts and decrypts the sectors of one image. Both methods work in place on whole sectors. `offset` is
- * the position of the first one in the image, in bytes.
+ * Encrypts and decrypts the sectors of one image (the content of a volume or snapshot). Both methods work in
+ * place on whole sectors. `offset` is the position of the first sector in the image, in bytes.
  */
 export interface SectorCipher {
   encrypt(sectors: Buffer, offset: number): void;
@@ -58,12 +58,13 @@ class Xts implements SectorCipher {
 
   decrypt(sectors: Buffer, offset: number): void {
     for (let at = 0; at < sectors.length; at += SECTOR_SIZE) {
+      // A sector of zeros has no ciphertext, and reads as zeros.
       if (isZero(sectors, at, SECTOR_SIZE)) continue;
       const cipher = createDecipheriv('aes-256-xts', this.#key, tweakAt(offset + at));
       const plain = cipher.update(sectors.subarray(at, at + SECTOR_SIZE));
       cipher.final();
-      // A power cut can tear the first write of a sector. The parts that it did not reach must still read as
-      // zeros.
+      // A power cut can interrupt the first write of a sector. The parts that it did not reach must still
+      // read as zeros.
       for (let part = 0; part < SECTOR_SIZE; part += ATOMIC_SIZE)
         if (isZero(sectors, at + part, ATOMIC_SIZE)) plain.fill(0, part, part + ATOMIC_SIZE);
       sectors.set(plain, at);

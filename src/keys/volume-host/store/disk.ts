@@ -86,7 +86,7 @@ let libc: ReturnType<typeof loadLibc> | undefined;
 
 /**
  * Deallocates a range with fallocate(2), which Node does not expose. If that fails, the space stays in the
- * file until the pool reuses it.
+ * file until it is reused for another block.
  */
 function punchHole(fd: number, position: number, length: number): void {
   if (process.platform !== 'linux') return;

@@ -1,9 +1,9 @@
 /**
  * Reads and writes an image, which is the content of a volume or snapshot.
  *
- * The image's block map points to slots in the files of its pool, and clones share those slots. Writes are
- * copy-on-write: a block that has the image's current version is changed in place, and any other block is
- * first copied to a new slot.
+ * Images with the same data key form a *pool*, whose files store one block in each *slot*. An image's block
+ * map points to such slots, and clones share them. Writes are copy-on-write: a block that has the image's
+ * current version is changed in place, and any other block is first copied to a new slot.
  */
 import { VolumeError } from '../errors.ts';
 import { BLOCK_SIZE, SECTOR_SIZE } from '../layout.ts';
@@ -80,7 +80,9 @@ export class Image {
     this.#store(start, sectors);
   }
 
-  /** Makes a range read as zeros. With `allocate` it takes disk space, so that later writes need none. */
+  /**
+   * Makes a range read as zeros. With `allocate`, it reserves disk space, so that later writes need no more.
+   */
   zero(offset: number, length: number, cipher: SectorCipher, space: 'allocate' | 'free'): void {
     this.requireWritable();
     if (this.#entry(offset, length) === undefined && space === 'free') return;
@@ -104,7 +106,7 @@ export class Image {
 
   /**
    * Returns the map entry for a range, after checking its bounds. Every access goes through this check, so
-   * that none reaches a neighbouring slot, which may belong to another tenant.
+   * that no access reaches a neighbouring slot, which may belong to another tenant.
    */
   #entry(offset: number, length: number): Entry | undefined {
     this.#requireOpen();

@@ -1,6 +1,7 @@
 /**
  * A pool is the folder of all images (volumes and snapshots) that have the same data key. It has one block
- * map for each image, and the slot files that store their blocks (docs/internals/formats/volume.md).
+ * map for each image, and the slot files that store their blocks, one block in each *slot*
+ * (docs/internals/formats/volume.md).
  *
  * This file orders writes so that a crash loses nothing that was acknowledged: a map refers to a slot only
  * after the slot's content is durable, and a slot is reused only after no durable map refers to it.
@@ -94,8 +95,9 @@ export class Pool {
     const file = source.map.copy({ ...source.header, ...change, version: newVersion() });
     if (!disk.hasSpace(this.#folder, file.length)) throw diskIsFull();
     if (writer !== undefined) writers.requireMapShare(this.#folder, writer, file.length);
-    // A storage limit must never stop a backup. The clone for a legal order is not even charged, because the
-    // account's usage would reveal the order.
+    // Choose the account to charge. A backup's clone is charged like its source, without a check of the
+    // storage limit, which must never stop a backup. The clone for a legal order is not even charged, because
+    // the account's usage would reveal the order.
     const payer =
       writer ?? (id.startsWith(CAPTURE_PREFIX) ? writers.payerOf(this.#mapPath(source.id)) : undefined);
     // Clones in other pools must see the charge while this one waits for the disk.
@@ -144,7 +146,10 @@ export class Pool {
     image.file.close();
   }
 
-  /** Syncs the slots, then writes and syncs the maps, then frees the released slots. See the file header. */
+  /**
+   * Syncs the slots, then writes and syncs the maps, then frees the released slots. In this order, no durable
+   * map ever refers to a slot with wrong content.
+   */
   async #writeChanges(): Promise<void> {
     const changes = [...this.#open.values()]
       .map(({ map, file, released }) => ({
@@ -210,7 +215,8 @@ export class Pool {
       }
     }
     const all = new Uint8Array(slots.found).keys();
-    // A damaged map may name any slot, so all are kept for its repair.
+    // Return the space of unused slots to the file system, unless a map is damaged. A damaged map may name
+    // any slot, so all slots are kept for its repair.
     if (ids.some((id) => this.#options.damaged.has(id))) slots.retain(all);
     else await slots.punch(all);
   }
@@ -241,9 +247,9 @@ export class Pool {
 }
 
 /**
- * Makes a map durable as it was read, before the slots that it has released are reused. After a kill, the
- * map's last change may be only in the page cache. After a failed sync, that page is not even dirty, so the
- * map is rewritten.
+ * Makes a map durable as it was read, before the slots that it has released are reused. After a crash of the
+ * process, the map's last change may be only in the page cache. After a failed sync, that page is not even
+ * dirty, so the map is rewritten.
  */
 async function makeDurable({ file, map, header }: Image): Promise<void> {
   if (!header.frozen) file.write(map.copy(header), 0);

@@ -16,7 +16,7 @@ const SLOTS_PER_FILE = 2 ** 21;
 const MAX_RUN = 32;
 /** A read that takes longer than this, in milliseconds, did not come from the page cache. */
 const cachedReadMs = (bytes: number): number => 0.05 + bytes / 1e6;
-/** After two slow reads in a row, this many are prefetched. */
+/** After two slow reads in a row, this many further reads are prefetched. */
 const PREFETCHES = 256;
 const discarded = Buffer.allocUnsafeSlow(BLOCK_SIZE);
 
@@ -32,8 +32,8 @@ export class Slots {
   #hasNewFile = false;
   #references: Uint32Array;
   /**
-   * For each slot, the number of tenant images that currently refer to it. It is used only to decide whether
-   * a write counts as growth.
+   * For each slot, the number of tenants' volumes and snapshots that currently refer to it. It is used only
+   * to decide whether a write counts as growth.
    */
   #holders: Uint32Array;
   #used = 0;
@@ -62,7 +62,8 @@ export class Slots {
     }
     this.#references = new Uint32Array(this.found + 1);
     this.#holders = new Uint32Array(this.found + 1);
-    // After a power cut, accounts may still be charged for slots that the files no longer have.
+    // Refund the slots beyond the end of the files. After a power cut, accounts may still be charged for
+    // them.
     writers.refund(folder, this.found, Number.POSITIVE_INFINITY);
   }
 
@@ -99,8 +100,8 @@ export class Slots {
 
   /**
    * Writes a whole block to a free slot, and returns the slot, which stays free until `retain` is called. If
-   * the block replaces a slot that no other volume or snapshot shares, the writer's usage does not grow, so
-   * its storage limit is not checked.
+   * the block replaces a slot that no other volume or snapshot shares, the usage of `writer`, the account
+   * that is charged, does not grow, so its storage limit is not checked.
    */
   fill(block: Buffer, writer: string | undefined, replaced: number | undefined): number {
     if (!this.#disk.hasSpace(this.#folder, BLOCK_SIZE)) throw diskIsFull();

@@ -15,7 +15,7 @@ import { PAYER_SUFFIX, WRITERS_FILE, Writers } from './writers.ts';
 
 const MAX_IDLE_IMAGES = 16;
 
-/** Keeps an image open until it is disposed of, or the image is removed. */
+/** Keeps an image open until the lease is disposed of, or the image is removed. */
 export interface Lease extends Disposable {
   readonly image: Image;
 }
@@ -37,7 +37,10 @@ export class VolumeStore {
   readonly #leases = new Map<string, number>();
   /** Open images without a lease, oldest first. */
   readonly #idle = new Set<string>();
-  /** A task that needs both queues enters the image's queue first. */
+  /**
+   * The queues that serialize work on each image and on each pool. A task that needs both enters the image's
+   * queue first.
+   */
   readonly #imageQueue = new TaskQueue();
   readonly #poolQueue = new TaskQueue();
 
@@ -130,6 +133,10 @@ export class VolumeStore {
     for (const poolId of [...this.#pools.keys()]) await this.#closeImages(poolId, () => true);
   }
 
+  /**
+   * Loads the records of which account is charged for a pool's blocks and block maps, and removes stale
+   * records.
+   */
   async #loadCharges(pool: string, names: ReadonlySet<string>): Promise<void> {
     if (names.has(WRITERS_FILE)) this.writers.load(pool);
     for (const name of names) {

@@ -3,10 +3,10 @@
  * (docs/internals/decisions/ledger.md). The volume host must do this itself, because one NBD request can fill
  * a disk.
  *
- * Images share blocks, even across accounts, so a slot (the place of one block) is charged to the account
- * that filled it, until the slot is free. Each pool has a file that records the writer of each slot. A block
- * map can be large too, and each clone copies it, so a file beside the map names the account that is charged
- * for it.
+ * Images (volumes and snapshots) share blocks, even across accounts, so a slot (the place of one block) is
+ * charged to the account that filled it, until the slot is free. Each pool (the images under one data key)
+ * has a file that records the writer of each slot. An image's block map, which lists its slots, can be large
+ * too, and each clone copies it, so a file beside the map names the account that is charged for it.
  *
  * These files are never synced, and their errors are ignored: a wrong count decides no access, and must not
  * make a volume unusable.
@@ -27,8 +27,9 @@ const entryOf = (account: string): number => Number(account) + 1;
 const accountOf = (entry: number): string => String(entry - 1).padStart(12, '0');
 
 /**
- * The fraction of the free space that an account's maps may take. Backups copy each map, add a manifest of
- * three times its size, and are never refused, so those copies must fit into the remaining space.
+ * The fraction of the free space that an account's maps may take. Backups copy each map, add a list of its
+ * blocks that is three times its size, and are never refused, so those copies must fit into the remaining
+ * space.
  */
 const MAP_SHARE = 1 / 100;
 
@@ -48,10 +49,11 @@ export class Writers {
   readonly #files = new Map<string, Buffer>();
   /** The maps that are charged, by path. */
   readonly #maps = new Map<string, { readonly entry: number; bytes: number }>();
-  /** The bytes that are charged to each entry. */
+  /** The bytes that are charged to each account, keyed by its entry. */
   readonly #counts = new Map<number, number>();
   /** The part of `#counts` that the maps of volumes and snapshots take. */
   readonly #mapBytes = new Map<number, number>();
+  /** For each account with the default storage limit, the size of its other data on this disk. */
   readonly #otherBytes = new Map<string, number | undefined>();
 
   constructor(disk: Disk) {

@@ -8,7 +8,9 @@ const SECRET_BYTES = 30;
  */
 const XKS_SECRET_BYTES = 36;
 
-/** Returns a new secret as ASCII bytes, which the caller erases. */
+/**
+ * Returns a new secret as ASCII bytes, which the caller erases. `usage` is `xks` for an XKS proxy's secret.
+ */
 export function generateAccessKeySecret(usage = ''): Buffer {
   const raw = randomBytes(usage === 'xks' ? XKS_SECRET_BYTES : SECRET_BYTES);
   const secret = Buffer.from(raw.toString('base64'), 'ascii');

@@ -1,7 +1,7 @@
 /**
  * Derives the secret access key of an STS session. The secret is derived from the session's claims, which the
- * client sends with each request, so nothing is stored. Altered claims yield a different secret, which the
- * client cannot compute.
+ * client sends with each request, so nothing is stored. The session key is an internal key of the server,
+ * shared by all sessions. Altered claims yield a different secret, which the client cannot compute.
  *
  *     secret = base64(HMAC-SHA-256(session key, claims)[0..30])
  *

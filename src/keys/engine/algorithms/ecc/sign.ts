@@ -30,5 +30,6 @@ export const eccSigner: Signer = {
   },
 };
 
+/** Returns the hash that Node applies to a raw message, or null for Ed25519, which defines its own. */
 const messageHash = (algorithm: string): string | null =>
   algorithm === 'ED25519_SHA_512' ? null : hashOf(algorithm);

@@ -6,7 +6,10 @@ import { EngineError } from '../../protocol/messages.ts';
 import { openKeyPair, publicBytes } from '../key-pair.ts';
 import { plaintextFor } from '../recipient/envelope.ts';
 
-/** Returns the ECDH handler. It refuses a public key that is not on the private key's curve. */
+/**
+ * Returns the ECDH handler. It refuses a public key that is not on the private key's curve. `open` decrypts
+ * the stored key material.
+ */
 export const eccUses = (open: OpenToken): Handlers<'deriveSharedSecret'> => ({
   deriveSharedSecret(request) {
     const token = open(request);

@@ -9,7 +9,9 @@ import { isHmacKeySize } from './import.ts';
 /** KMS API reference, "GenerateMac": 1 to 4,096 bytes. */
 const MAX_MESSAGE = 4096;
 
-/** Returns the HMAC handlers. Verification compares in constant time. */
+/**
+ * Returns the HMAC handlers. Verification compares in constant time. `open` decrypts the stored key material.
+ */
 export const hmacUses = (open: OpenToken): Handlers<'generateMac' | 'verifyMac'> => ({
   generateMac(request) {
     const key = open(request);

@@ -13,7 +13,7 @@ export interface ImportKeyPair {
   readonly privateKey: Buffer;
 }
 
-/** Returns a fresh RSA key pair from the pool. `modulusLength` is in bits. */
+/** Returns a fresh RSA key pair from the stock of pregenerated keys. `modulusLength` is in bits. */
 export async function generateImportKey(modulusLength: number): Promise<ImportKeyPair> {
   const privateKey = await rsaKeyPairPool.take(modulusLength);
   return { publicKey: publicBytes(parseKeyPair(privateKey).publicKey), privateKey };

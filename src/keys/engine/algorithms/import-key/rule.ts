@@ -1,8 +1,8 @@
 /**
  * Validates the binding of an import key, the RSA key pair under which a client wraps key material for
- * import. The binding (protocol/binding.ts) names a KMS key of origin EXTERNAL, the wrapping key spec and the
- * wrapping algorithm (KMS API reference, "GetParametersForImport"). No other engine code branches on the last
- * two.
+ * import. A binding states what a stored secret belongs to (protocol/binding.ts). An import key's binding
+ * names a KMS key of origin EXTERNAL, the wrapping key spec and the wrapping algorithm (KMS API reference,
+ * "GetParametersForImport"). No other engine code depends on the wrapping key spec or algorithm.
  */
 import { parseAccountId, parseKeyId } from '../../../../base/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';

@@ -7,6 +7,7 @@ import { type DSAInternal, ml_dsa44, ml_dsa65, ml_dsa87 } from '@noble/post-quan
 import { randomBytes } from '../../../../base/crypto/random.ts';
 import { type Signer, signOnPool, verifyOnPool } from '../signer.ts';
 
+/** The implementations that accept an external `mu`, by key type. */
 const withMu: Readonly<Record<string, DSAInternal>> = {
   'ml-dsa-44': ml_dsa44.internal,
   'ml-dsa-65': ml_dsa65.internal,

@@ -15,7 +15,9 @@ const parameterSets: Readonly<Record<string, typeof ml_kem512>> = {
 /** The size of `m` in FIPS 203. */
 const SEED_SIZE = 32;
 
-/** Returns the ML-KEM handlers. They refuse keys of any other usage. */
+/**
+ * Returns the ML-KEM handlers. They refuse keys of any other usage. `open` decrypts the stored key material.
+ */
 export const mlKemUses = (open: OpenToken): Handlers<'encapsulate' | 'decapsulate'> => ({
   encapsulate(request) {
     const token = open(request);

@@ -37,7 +37,7 @@ const RSAES_OAEP_SHA_256 = Buffer.from(
  */
 const VERSION_2 = element(INTEGER, Buffer.from([2]));
 
-/** Returns the plaintext unchanged if there is no recipient, and otherwise its `envelope`. */
+/** Returns the plaintext unchanged if there is no recipient, and otherwise encrypts it to the recipient. */
 export function plaintextFor(recipient: Uint8Array | undefined, plaintext: Buffer): Buffer {
   return recipient === undefined ? plaintext : envelope(recipient, plaintext);
 }

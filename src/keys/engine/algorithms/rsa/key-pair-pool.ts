@@ -18,6 +18,7 @@ const STOCK: ReadonlyMap<number, number> = new Map([
  * not slow down startup, and a short-lived test server needs no stock.
  */
 const FIRST_AFTER = 600_000;
+/** The delay before each further key pair is generated, in milliseconds. */
 const NEXT_AFTER = 1000;
 
 const generate = promisify(generateKeyPair);

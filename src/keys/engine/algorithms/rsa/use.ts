@@ -16,7 +16,10 @@ const NOTHING = Buffer.alloc(0);
 
 const oaepHash = (algorithm: string): string => (algorithm.endsWith('SHA_1') ? 'sha1' : hashOf(algorithm));
 
-/** Returns the RSA encryption handlers. `cipher` handles the symmetric side of a mixed re-encryption. */
+/**
+ * Returns the RSA encryption handlers. `open` decrypts a token (stored key material). `cipher` handles the
+ * symmetric key in a re-encryption between an RSA key and a symmetric key.
+ */
 export function rsaUses(
   open: OpenToken,
   cipher: SymmetricCipher,
@@ -31,6 +34,7 @@ export function rsaUses(
       const { algorithm, ciphertext, check } = request;
       const recipient = request.recipient && Buffer.from(request.recipient);
       const plaintext = await decrypt(token, algorithm, ciphertext);
+      // `check` marks a dry run, whose reply has no plaintext.
       if (!check) return { plaintext: plaintextFor(recipient, plaintext) };
       plaintext.fill(0);
       return { plaintext: NOTHING };

@@ -59,8 +59,9 @@ function open(root: OpenedToken, wrapped: Buffer, context: Uint8Array): Buffer |
   return dataKey;
 }
 
+/** Returns the root's id, a UUID, as 32 hexadecimal digits. */
 const rootId = ({ binding }: OpenedToken): string => binding.keyId.replaceAll('-', '');
 
-/** The header has a fixed size, so the concatenation is unambiguous. */
+/** Returns header || context. The header has a fixed size, so the concatenation is unambiguous. */
 const associatedData = (wrapped: Buffer, context: Uint8Array): Buffer =>
   Buffer.concat([wrapped.subarray(0, HEADER_SIZE), context]);

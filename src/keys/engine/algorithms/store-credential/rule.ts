@@ -1,7 +1,7 @@
 /**
  * Validates the credential with which the server logs in to a custom key store, or connects to a tenant's HSM
- * machine. The credential's binding (protocol/binding.ts) names the account, Region, store and login, and its
- * key material fields are empty.
+ * machine. A binding states what a stored secret belongs to (protocol/binding.ts). This binding names the
+ * account, Region, store and login, and its key material fields are empty.
  */
 import { parseAccountId, parseRegion } from '../../../../base/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';

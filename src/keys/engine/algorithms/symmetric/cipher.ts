@@ -1,6 +1,9 @@
 /**
  * Encrypts and decrypts with SYMMETRIC_DEFAULT keys. It checks that the key material allows this use, and
  * that a ciphertext's header names this key. message.ts has the cryptography.
+ *
+ * A *token* is key material as the server stores it, in encrypted form. An `OpenedToken` has the decrypted
+ * material and its *binding*, which names the KMS key with its spec and usage.
  */
 
 import { GCM_TAG_SIZE } from '../../../../base/crypto/gcm.ts';
@@ -14,8 +17,8 @@ import { MESSAGE_NONCE_AT, MESSAGE_NONCE_SIZE, openMessage, sealMessage } from '
 /** KMS API reference, Encrypt: 1 to 4,096 bytes. */
 const MAX_PLAINTEXT = 4096;
 /**
- * The limit when Lockholm acts as an XKS proxy. The proxy encrypts ciphertexts of AWS KMS, which are longer
- * than their plaintexts.
+ * The limit when Lockholm acts as an external key store (XKS) proxy. The proxy encrypts ciphertexts of AWS
+ * KMS, which are longer than their plaintexts.
  */
 const MAX_XKS_PLAINTEXT = 4300;
 const NO_NONCE = Buffer.alloc(MESSAGE_NONCE_SIZE);
@@ -29,6 +32,7 @@ export class SymmetricCipher {
 
   encrypt(token: OpenedToken, plaintext: Uint8Array, context: Uint8Array): Buffer {
     const header = this.#header(token);
+    // Only the XKS proxy's contexts begin with this byte.
     const max = context[0] === XKS_CONTEXT[0] ? MAX_XKS_PLAINTEXT : MAX_PLAINTEXT;
     if (plaintext.length < 1 || plaintext.length > max)
       throw new EngineError('refused', `a plaintext has 1 to ${max.toLocaleString('en')} bytes`);

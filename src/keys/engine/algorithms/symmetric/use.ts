@@ -7,7 +7,7 @@ import { SymmetricCipher } from './cipher.ts';
 
 const NOTHING = Buffer.alloc(0);
 
-/** Returns the handlers for SYMMETRIC_DEFAULT keys. */
+/** Returns the handlers for SYMMETRIC_DEFAULT keys. `open` decrypts the stored key material. */
 export function symmetricUses(
   open: OpenToken,
 ): Handlers<'encrypt' | 'decrypt' | 'reEncrypt' | 'generateDataKey'> {
@@ -20,6 +20,7 @@ export function symmetricUses(
     decrypt(request) {
       const key = open(request);
       const plaintext = cipher.decrypt(key, request.ciphertext, request.context);
+      // `check` marks a dry run, whose reply has no plaintext.
       if (!request.check) return { plaintext: plaintextFor(request.recipient, plaintext) };
       plaintext.fill(0);
       return { plaintext: NOTHING };
