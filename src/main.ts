@@ -26,13 +26,15 @@ import { IN_MEMORY, writtenRows } from './server/settings/table.ts';
 const { argv, env } = process;
 // By default, SIGUSR1 makes Node open its debugger on a port that every user of the machine can reach.
 process.on('SIGUSR1', () => undefined);
+/** Loads the settings from the flags, the environment, and the configuration file that applies. */
 const settingsFor = (flags: Flags): Settings =>
   readSettings({ ...flags, config: findSettingsFile(flags.config) });
+/** Like `settingsFor`, for commands that may unseal the root key and so may run the seal's programs. */
 function serverSettingsFor(flags: Flags): Settings {
   const config = findSettingsFile(flags.config);
   const settings = readSettings({ ...flags, config });
-  // The seal's programs run before custodians could approve them, so trust them only if no other user can
-  // change the configuration file.
+  // Unsealing can run a configured program or PKCS#11 module, before multi-party approval can check the
+  // settings. So refuse those settings if another user can change the configuration file.
   const namesProgram = settings.sealCommand !== null || settings.sealPkcs11 !== null;
   const part = namesProgram && config !== undefined ? findUntrustedPart(config) : undefined;
   if (part === undefined) return settings;
@@ -42,10 +44,12 @@ function serverSettingsFor(flags: Flags): Settings {
     EXIT_USAGE,
   );
 }
+/** Loads the settings without searching for a configuration file. */
 const readSettings = (flags: Flags): Settings =>
   asUsageError(() => loadSettings({ flags, env, cwd: process.cwd() }));
 const startProblems = async (settings: Settings): Promise<readonly string[]> =>
   (await import('./server/supervisor/check.ts')).findStartProblems(settings);
+/** Whether a setting can be given as a command-line flag. `row` is the setting's definition. */
 const isFlag = (row: WrittenRow): row is WrittenRow & ServeFlag => row.takes !== undefined;
 const flags = writtenRows.filter(isFlag);
 
@@ -74,8 +78,8 @@ const keyHost: KeyHostParts = {
     return serveKeys(serverSettingsFor(given), () => serverSettingsFor(given));
   },
 };
-// A lockholm.yaml in the current folder may be a server's, so HSM and volume hosts read only a file that is
-// named.
+// A lockholm.yaml in the current folder may belong to a server. HSM hosts and volume hosts therefore read a
+// configuration file only if the user names it.
 const hsmHost: HsmHostParts = {
   flags,
   inspect: async (given) =>
@@ -103,6 +107,7 @@ const runners: Readonly<Record<KindName, Runner>> = {
     (await import('./cli/commands/machine/volume-host.ts')).runVolumeHost(volumeHost, given),
 };
 
+/** The function that registers each command, by the command's name. */
 const commands = new Map<string, Register>([
   [
     'serve',
@@ -302,8 +307,8 @@ const commands = new Map<string, Register>([
 const isServe = argv[2] === 'serve';
 
 /**
- * Returns a program with the commands that the arguments `words` need. Without arguments it has all commands,
- * which the generated reference uses.
+ * Returns a program with the commands that the arguments `words` need. If `words` is empty, the program has
+ * all commands, as the generator of the CLI reference requires.
  */
 export async function programFor(words: readonly string[]): Promise<Command> {
   const program = addVersionFlag(newProgram(), words);

@@ -20,9 +20,14 @@ import { print, quoteForShell } from '../terminal/output.ts';
 export interface ServeFlag {
   readonly key: string;
   readonly env: string;
+  /** The placeholder for the flag's value in the help, such as `<folder>`. */
   readonly takes: string;
   readonly description: string;
   readonly defaultText: string;
+  /**
+   * Set for a setting that a newer setting has replaced. Such flags, and obsolete flags, work but are not in
+   * the help.
+   */
   readonly isFormer?: true;
   readonly isObsolete?: true;
 }
@@ -76,7 +81,7 @@ function showCheck(problems: readonly string[], { config }: Flags): void {
   print(`The settings${file === undefined ? '' : ` in ${file}`} and the files that they name are valid.`);
 }
 
-/** The settings that most people need. */
+/** The settings that `--help` lists. `--help-all` lists the others too. */
 const COMMON = [
   'as',
   'data',
@@ -163,8 +168,8 @@ const ignoredHooks = (): readonly string[] =>
 async function showConsole(served: ServerSummary): Promise<void> {
   const { consoleUrl } = served;
   if (consoleUrl === undefined) return;
-  // Print a sign-in link only under `npm run up`. The output of a service or container is a log, even on a
-  // terminal.
+  // Print a sign-in link only under `npm run up`. The output of a service or container may be stored as a
+  // log, even if it is a terminal.
   const isWatched = process.send !== undefined && process.stdout.isTTY;
   const link = isWatched ? await signInLink(served).catch(() => undefined) : undefined;
   print(`\nThe console is at ${consoleUrl}`);
@@ -189,8 +194,8 @@ async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
     AWS_CONFIG_FILE: join(data, 'config'),
   };
   const args = [programFile('main'), 'console', '--endpoint-url', endpoint];
-  // Run in `/`, so that no lockholm.yaml is picked up. One in the current folder may be valid only with the
-  // server's flags, and the API process could write one into the data folder.
+  // Run in `/`, so that no lockholm.yaml is picked up. A file in the current folder may be valid only with
+  // the server's flags, and the API process could write such a file into the data folder.
   const { stdout } = await promisify(execFile)(process.execPath, hardened(args), { env, cwd: '/' });
   return stdout.trim();
 }

@@ -1,6 +1,7 @@
 /**
- * `lockholm account announce-recipient`: asks the custodians to replace an account's age recipient, the
- * public key to which its new root access keys are encrypted.
+ * `lockholm account announce-recipient`: asks the custodians, who approve sensitive operator actions, to
+ * replace an account's age recipient. The recipient is the public key to which the account's new root access
+ * keys are encrypted.
  */
 import type { Command } from 'commander';
 import { parseRecipient } from '../../client/access-key-options.ts';

@@ -20,6 +20,7 @@ export function registerCreateAccessKey(account: Command): void {
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
     async (accountId, { name, ...options }) => {
       const input = { AccountId: accountId, Name: name, ...(await joinInput(options)) };
+      // With `--request`, only write a request for multi-party approval.
       if (await writeRequest(options.data, 'CreateAccessKey', input, options)) return;
       const defaults = await clientDefaults(options.data);
       await checkKeyOptions(options, accountId);

@@ -29,6 +29,7 @@ export function registerCreate(account: Command): void {
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
     async ({ name, id, recipient, ...options }) => {
       const input = { Name: name, AccountId: id, Recipient: recipient, ...(await joinInput(options)) };
+      // With `--request`, only write a request for multi-party approval.
       if (
         await writeRequest(
           options.data,
@@ -41,7 +42,7 @@ export function registerCreate(account: Command): void {
       const defaults = await clientDefaults(options.data);
       await checkKeyOptions(options, id, true);
       const made = await callOperator(options.data, 'CreateAccount', input);
-      // Only an approved request gets its keys in encrypted form.
+      // The server returns encrypted access keys only under multi-party approval, so these are in plaintext.
       const root = assertDefined(made.AccessKey, 'root access key');
       const key = assertDefined(made.Administrator, 'administrator').AccessKey;
       await deliverKey(options, { accountId: made.AccountId, key, root, ...defaults }, made);

@@ -35,8 +35,8 @@ export function registerJoinCode(account: Command): void {
 }
 
 /**
- * Fetches the join code from the server. Prints to standard error the details that a custodian confirms by
- * passing the code on.
+ * Fetches the join code from the server. Prints to standard error the details that a custodian (an approver
+ * of operator actions) vouches for by giving the code to the owner.
  */
 export async function fetchJoinCode(data: string, AccountId: string, Endpoint?: string, CaBundle?: string) {
   const found = await callOperator(data, 'GetJoinCode', { AccountId, Endpoint, CaBundle });

@@ -1,6 +1,6 @@
 /**
- * `lockholm account recipient`: shows or sets an account's age recipient, the public key to which custodians
- * encrypt its new root access keys.
+ * `lockholm account recipient`: shows or sets an account's age recipient, the public key to which its new
+ * root access keys are encrypted under multi-party approval.
  */
 import type { Command } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';

@@ -9,6 +9,7 @@ import { quoteForShell } from '../../terminal/output.ts';
 /** The server for which the commands are printed. */
 export interface StepsTarget {
   readonly data: string;
+  /** Whether the server requires multi-party approval. Custodians are the people who approve. */
   readonly hasCustodians: boolean;
 }
 
@@ -22,7 +23,7 @@ export const findStepsTarget = async (data: string): Promise<StepsTarget> => ({
   hasCustodians: (await fetchCustodians(data)) !== null,
 });
 
-/** Returns the flags that turn a command into a request, if the server has custodians. */
+/** Returns the flags that make a command write an approval request, if the server requires approval. */
 export const requestFlags = ({ hasCustodians }: StepsTarget, name: string, reason: string): string =>
   hasCustodians ? ` --request ${name}.json --by NAME --reason '${reason}'` : '';
 

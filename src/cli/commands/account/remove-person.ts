@@ -18,7 +18,7 @@ import type { OptionsOf } from '../../terminal/options.ts';
 import { printJson, printLines, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 
-/** The exit code if damaged database rows may hide users, access keys or permissions. */
+/** The exit code if the result may be incomplete because database rows are damaged. */
 const EXIT_UNFINISHED = 3;
 const DAMAGED =
   'The row of a person is damaged, and may be the one that you mean. That person cannot sign in, but their access keys still work. ' +
@@ -77,14 +77,15 @@ async function findPerson(api: ApiClient, name: string, subject?: string): Promi
     isIncomplete ||= page.IsIncomplete === true;
     return [page.People, page.NextToken];
   });
-  // A person may have changed the name since the log showed it, so the subject alone decides.
+  // Match only by the subject (the user's ID at the identity provider), if it is given. The user may have
+  // been renamed since the audit log recorded the name.
   const found = people.filter((each) =>
     subject === undefined ? isSameName(each.Name, name) : each.Subject === subject,
   );
   const [person] = found;
   if (person === undefined)
     throw isIncomplete ? new Failure(DAMAGED, EXIT_UNFINISHED) : notKnown(people, name, subject);
-  // Two people can have had one name, but not one subject.
+  // A damaged database row could belong to a second person with this name, but not with this subject.
   if (isIncomplete && subject === undefined) {
     printNotice(DAMAGED);
     process.exitCode = EXIT_UNFINISHED;
@@ -101,6 +102,7 @@ function notKnown(people: readonly model.PersonSummary[], name: string, subject?
   const names = people.map(({ Name }) => Name);
   const who =
     subject === undefined ? `called ${name}${didYouMean(name, names)}` : `with the subject ${subject}`;
+  // An empty issuer marks a person whose database row was lost.
   const lost = people.filter(({ Issuer }) => Issuer === '').map(({ Name }) => asWord(Name));
   const advice =
     lost.length === 0

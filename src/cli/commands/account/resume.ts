@@ -26,12 +26,14 @@ export function registerResume(account: Command): void {
     .description('Resume an account that was suspended by a restore')
     .option('--yes', 'do not ask for confirmation');
   addServerOptions(withRequestOptions(command)).action(async (AccountId, { data, json, yes, ...options }) => {
+    // The time to which the account was restored, and the scheduled jobs that are overdue.
     const facts = await previewResume(data, AccountId);
     const show = json || options.request ? printNotice : print;
     show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
     for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
     if (facts.Overdue.length > 0) show('These are overdue, and run at once:');
     for (const line of facts.Overdue) show(`  ${line}`);
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'ResumeAccount', { AccountId }, options)) return;
     if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
       throw new Failure('The account stays suspended.');
@@ -46,7 +48,10 @@ export function registerResume(account: Command): void {
   });
 }
 
-/** Returns what resuming would do. If the server refuses an unsecured account, the error has the steps. */
+/**
+ * Returns what resuming would do. If the account must first be secured after a compromise, rejects with an
+ * error that lists the steps.
+ */
 async function previewResume(data: string, AccountId: string): Promise<ResumeFacts> {
   try {
     return await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });

@@ -73,6 +73,7 @@ export function registerSecure(account: Command): void {
     const api = new ApiClient(profile, options);
     const withoutKey = await renewProfiles(api, profile, first.Deactivated, options);
     const failures = await rotateKeys(profile, first.KeysToRotate);
+    // The digest confirms that the owner has reviewed the listed permissions. An empty list needs no review.
     const KeepRights = first.Rights.length === 0 ? first.RightsDigest : options.keepRights;
     const last = await api.call(model, 'SecureAccount', { KeepRights });
     const Deactivated = [...first.Deactivated, ...last.Deactivated];
@@ -132,8 +133,8 @@ const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, opti
 ];
 
 /**
- * Returns the credentials files that have an access key. Files in the data folder are excluded, because the
- * attacker may steal that folder again.
+ * Returns the credentials files that contain the given access key. Files in the data folder are excluded,
+ * because the attacker may steal that folder again.
  */
 async function findFiles({ data }: Options, accessKeyId: string) {
   const all = await filesWithKey([awsFiles(process.env)[1], join(data, 'credentials')], accessKeyId);
@@ -144,7 +145,7 @@ async function findFiles({ data }: Options, accessKeyId: string) {
 
 /**
  * Loads the profile NAME-root if it exists, and otherwise the named profile. `login` saves the root access
- * key under that name, while printed commands name the profile for daily work.
+ * key under that name, while the printed commands use the profile NAME.
  */
 async function loadRootProfile(options: Options): Promise<Profile> {
   const { env } = process;
@@ -182,7 +183,7 @@ async function endStolenAccess(options: Options) {
 
 /**
  * Creates a root access key through the operator socket, which the attacker cannot reach. Returns undefined
- * for a tenant, or if the call needs the custodians' approval.
+ * for a tenant, or if the call needs multi-party approval.
  */
 async function askOperator(api: ApiClient, options: Options): Promise<ProfileKey | undefined> {
   if (isTenant(options)) return undefined;
@@ -196,6 +197,7 @@ async function askOperator(api: ApiClient, options: Options): Promise<ProfileKey
   return key && { accessKeyId: key.AccessKeyId, secretAccessKey: key.SecretAccessKey };
 }
 
+/** Gets a new root access key through the API. Its secret arrives encrypted to the owner's age key. */
 async function fetchRecoveryKey(api: ApiClient, options: Options): Promise<ProfileKey> {
   const { identity = personalKeyPath() } = options;
   const { AccessKeyId, EncryptedSecret } = await api.call(model, 'CreateRecoveryKey', {});
@@ -208,8 +210,8 @@ async function fetchRecoveryKey(api: ApiClient, options: Options): Promise<Profi
 }
 
 /**
- * Gives new keys to the profiles on this machine. Returns the users that have none there, each with the id of
- * a key that was deactivated.
+ * Replaces the deactivated access keys in the profiles on this machine. Returns the IAM users that have no
+ * profile here, each with the ID of its deactivated key.
  */
 async function renewProfiles(
   api: ApiClient,
@@ -228,8 +230,8 @@ async function renewProfiles(
 }
 
 /**
- * Replaces a user's access key. The old key is deleted first, because a user can have only two, and the
- * attacker may have added the second.
+ * Replaces a user's access key. The old key is deleted first, because a user can have only two access keys,
+ * and the attacker may have added the second.
  */
 async function renewUserKey(api: ApiClient, UserName: string, AccessKeyId: string): Promise<ProfileKey> {
   await api.iam('DeleteAccessKey', { UserName, AccessKeyId });

@@ -19,6 +19,7 @@ export function registerReload(program: Command): void {
       'Reload the configuration of a running server. The output lists the changed settings that need a restart. With --request, ask the custodians to approve the changes that are waiting for approval.',
     );
   addServerOptions(withRequestOptions(command)).action(async ({ data, config, json, ...options }) => {
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'ApproveSettings', {}, options)) return;
     const file = findSettingsFile(config);
     if (file !== undefined) {
@@ -51,7 +52,10 @@ async function awaitSandbox(data: string): Promise<void> {
   await retry(requireCovered, { isTransient: () => performance.now() < deadline, pauseMs: 200 });
 }
 
-/** Throws a Failure if the user's configuration file is not the one that the server reloads. */
+/**
+ * Throws a Failure if the user's configuration file (`ours`) is not the file that the server reloads
+ * (`servers`).
+ */
 async function requireSameFile(ours: string | undefined, servers: string): Promise<void> {
   if (ours === undefined || (await isSameFile(ours, servers))) return;
   throw new Failure(

@@ -1,6 +1,6 @@
 /**
- * `lockholm admin scrub`: starts the server's check of all stored data for damage, waits for it, and shows
- * what was found and repaired. See docs/operations/scrub-and-repair.md.
+ * `lockholm admin scrub`: starts a scrub, in which the server checks all stored data for damage. The command
+ * waits for the scrub, and shows what was found and repaired. See docs/operations/scrub-and-repair.md.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
@@ -133,10 +133,11 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
   const failed = found.Checks.filter((check) => check.Failure !== undefined);
   const { Rows, Incomplete, Held, Corruption } = await callOperator(data, 'CheckRows', {});
   if (Corruption !== undefined) return [`The database is corrupt: ${Corruption}`];
+  // The server refuses to use database rows that contradict the audit log, or that it could not check.
   const isRefused = Incomplete || Rows.some(({ Kind }) => Kind !== 'damaged');
   return [
     ...failed.map(({ Name, Failure: failure }) => `The check of ${Name} ended early: ${failure}`),
-    // A scrub that has just ended has checked those items too.
+    // Only with `--report`, because a scrub that has just ended has also checked the waiting items.
     ...(report && found.Waiting > 0
       ? [`Items that calls could not read wait for their repair: ${found.Waiting}. Ask again in a minute.`]
       : []),

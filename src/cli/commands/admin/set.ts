@@ -58,6 +58,8 @@ export function registerSet(admin: Command): void {
         `Changed ${path}. To apply it, ${canReload ? 'run lockholm admin reload' : 'restart the server'}.`,
       );
       if (commands.length > 0) print(`Before that, let the service write there:\n  ${commands.join('\n  ')}`);
+      // The recovery folder holds what a restore needs besides the backup. Warn if the change makes it
+      // outdated.
       const harm = before?.recoveryFolder ? findHarm(before, settings) : undefined;
       if (harm !== undefined)
         printNotice(`Connect the recovery folder and run lockholm doctor, because ${harm.text}.`);
@@ -65,8 +67,8 @@ export function registerSet(admin: Command): void {
 }
 
 /**
- * Moves the older settings for single hosts into the `machines` list, because a file must not have both
- * forms. Throws Failure if the list cannot represent a change.
+ * Moves the older settings that each name one host into the `machines` list, because a configuration file
+ * must not have both forms. Throws Failure if the list cannot represent a change.
  */
 function foldIntoMachines(file: DeclarationsFile, settings: Settings, changes: readonly WrittenRow[]): void {
   if (!changes.some(({ key, isFormer }) => isFormer || key === 'machines')) return;

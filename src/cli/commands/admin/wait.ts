@@ -58,12 +58,13 @@ const defineCommand = (program: Command) =>
     ),
   );
 
-/** `--endpoint` is the former name of `--endpoint-url`. */
+/** The command's options. The hidden flag `--endpoint` is the former name of `--endpoint-url`. */
 type Options = ProfileOptions & Omit<OptionsOf<typeof defineCommand>, keyof ProfileOptions>;
 
 export function registerWait(program: Command, settingsFor: (flags: Flags) => ListenSettings): void {
   const command = defineCommand(program);
-  // `data` gets a default before the action runs, so the action cannot see whether the flag was given.
+  // Record whether `--data` or `--config` was given. The action cannot detect that, because `data` gets a
+  // default before the action runs.
   let namesServer = false;
   for (const flag of ['data', 'config'])
     command.on(`option:${flag}`, () => {
@@ -87,12 +88,13 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   if (!(seconds > 0)) throw new Failure('--timeout takes a number of seconds.', EXIT_USAGE);
   const given = options.endpointUrl || endpointInEnvironment(env, MAIN_SERVICE);
   if (given && !URL.canParse(given)) throw new Failure(`${given} is not a URL.`, EXIT_USAGE);
-  // The user's default profile may be that of another service.
+  // Use a profile only if one was selected. The default profile may point at another service, such as AWS.
   const hasProfile = Boolean(options.profile || hasProfileVariable(env) || env.AWS_CONFIG_FILE);
-  // Use the socket if a folder was named. A restored folder has no `config` file, and the configuration and
-  // the environment still point at the old server.
+  // Use the operator socket if a data folder was named. A restored folder has no AWS `config` file, and the
+  // configuration and the environment still point at the old server.
   const usesSocket = namesServer && !options.endpointUrl && !options.profile;
   const hasOwnConfig = resolvePath(env.AWS_CONFIG_FILE ?? '') === resolvePath(options.data, 'config');
+  // Whether the command waits for the server on the data folder, rather than for a server at another URL.
   const isForFolder = !given && (!hasProfile || hasOwnConfig);
   let endpoint = usesSocket ? options.data : given || configured;
   let trusted: CaFile | undefined;
@@ -108,7 +110,8 @@ async function untilReady(options: Options, configured: string, namesServer: boo
         ? await selectProfile(options, env)
         : resolveProfile(noProfiles(awsFiles(env)), undefined, env),
     );
-    // Without the folder's `config`, the CA and the name in the certificate are unknown.
+    // Fall back to the operator socket. Without the data folder's AWS `config` file, the server's CA and the
+    // name in its certificate are unknown.
     if (!url && isForFolder && existsSync((await findOperatorSocket(options.data)) ?? ''))
       return await requireReady(options.data, deadline - performance.now());
     endpoint = url || configured;
@@ -150,7 +153,10 @@ async function requireHealthy(url: URL, ca: string | undefined, timeoutMs: numbe
   if (response.status !== 200) throw new Error(await response.text());
 }
 
-/** Returns the URL of the server that runs on the folder. Rejects if there is none, or if it is not ready. */
+/**
+ * Returns the URL of the server that runs on the folder. Rejects if no server runs there, or if the server is
+ * not ready.
+ */
 async function requireReady(data: string, timeoutMs: number): Promise<string> {
   const { Endpoint, Problems } = await callOperator(data, 'GetStatus', {}, Math.max(1, Math.ceil(timeoutMs)));
   const problem = Problems.find(({ Level }) => Level === 'unready');

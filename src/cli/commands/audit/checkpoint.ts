@@ -1,6 +1,6 @@
 /**
  * `lockholm audit checkpoint`: has the server sign a checkpoint (the audit log's size and Merkle root), and
- * shows which witnesses have cosigned it.
+ * shows which witnesses (independent services that monitor the log) have cosigned it.
  */
 
 import type { Command } from 'commander';

@@ -1,9 +1,9 @@
 /**
  * `lockholm audit verify --confined`: reruns the verification in a child process inside the kernel's sandbox.
  *
- * The sandboxed API process writes the database and the audit log. The weekly verification parses them
- * unattended, as the user that owns the seal. Without its own sandbox, a flaw in SQLite would let a
- * compromised API process escape. See docs/internals/untrusted-api-process.md.
+ * The sandboxed API process writes the database and the audit log. The weekly verification parses both
+ * automatically, as the user that owns the seal. If the verification had no sandbox, a flaw in SQLite would
+ * let a compromised API process escape. See docs/internals/untrusted-api-process.md.
  */
 import { once } from 'node:events';
 import { dirname } from 'node:path';
@@ -22,8 +22,8 @@ import type { ServerOptions } from '../../program/program.ts';
 import { EXIT_FAILURE } from '../../terminal/failure.ts';
 
 /**
- * Runs the verification, and resolves to its exit code. It can reach only the data folder and the folder of
- * `state`.
+ * Runs the verification, and resolves to its exit code. The child process can access only the data folder and
+ * the folder of `state`.
  */
 export async function verifyConfined({ data, config }: ServerOptions, state: string): Promise<number> {
   const flags = { data, config: findSettingsFile(config) };
@@ -34,6 +34,7 @@ export async function verifyConfined({ data, config }: ServerOptions, state: str
     path,
     access: 'write',
   }));
+  // Reuse the volume host's sandbox rules, which allow a subset of what the API process may do.
   const plan = isSandboxed(settings)
     ? volumeHostPlan(apiProcessPlan(settings, flags.config, more))
     : undefined;

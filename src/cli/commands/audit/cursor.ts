@@ -17,12 +17,16 @@ export interface CursorRun {
   readonly path: string;
   readonly follow: boolean;
   readonly interrupt: AbortSignal;
+  /** Prints one entry, or skips it. */
   handle(entry: JournalEntry): Promise<void>;
   /** MUST resolve only when the output of all handled entries has left this process. */
   flush(): Promise<void>;
 }
 
 const SAVE_MS = 1_000;
+/**
+ * The content of a cursor file: the format version, and the entry's index, event ID and time in milliseconds.
+ */
 const CURSOR = /^1 ([0-9]{1,15}) ([0-9a-f-]{36}) ([0-9]{1,15})\n$/;
 
 /**
@@ -87,11 +91,12 @@ async function findStart(data: string, path: string): Promise<ReadOptions> {
     throw new Failure(`${path} is not a cursor. Name a new file to begin with the oldest event.`);
   const from = Number(index);
   for await (const entry of readJournal(data, { from, isNumbered: true })) {
+    // Continue after the saved entry if it is still in the log, or if retention has removed it.
     if (entry.id === id || entry.index > from) return { from: from + 1 };
     break;
   }
-  // A restore or a power failure has reused the index. Resume by time: the new events are later than the
-  // cursor's.
+  // The index belongs to another event now, because of a restore or a power failure. Resume by time instead,
+  // since the new events are later than the saved event.
   printNotice(`lockholm: the audit log no longer has the event of ${path}, so earlier events are repeated.`);
   return { since: Number(time) };
 }

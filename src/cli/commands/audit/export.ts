@@ -45,8 +45,8 @@ export function registerExport(audit: Command): void {
 }
 
 /**
- * Writes the export, and returns its size in bytes. Nothing is verified, so that a tenant can keep the
- * evidence of a failed verification.
+ * Writes the export, and returns its size in bytes. The export is not verified here, so that a tenant can
+ * keep the evidence of a failed verification.
  */
 async function exportLog(file: string, options: Options): Promise<number> {
   // An earlier export may be the only copy of entries that the server has since lost.

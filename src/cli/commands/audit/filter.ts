@@ -1,4 +1,9 @@
-/** Builds the filter that selects audit log events from options such as `--key`, `--who` and `--since`. */
+/**
+ * Builds the filter that selects audit log events from options such as `--key`, `--who` and `--since`.
+ *
+ * An entry of the log has an *envelope*, with fields such as the time and the account, and a *body* with the
+ * details.
+ */
 
 import { DAY_MS, parseIsoDate } from '../../../base/clock.ts';
 import { accountInArn, parseKeyId } from '../../../base/ids.ts';
@@ -15,6 +20,7 @@ export interface FilterOptions {
   /** A key, alias, bucket or object. */
   readonly key?: string;
   readonly event?: string;
+  /** The ID of an access key that the operator created. It also matches credentials derived from that key. */
   readonly operatorCredential?: string;
   /** A person's name, an account's id, a user or a role. */
   readonly who?: string;
@@ -45,7 +51,8 @@ export async function makeFilter(data: string, options: FilterOptions, now: numb
   const isOfCaller = who === undefined ? undefined : await callerMatcher(data, who);
   const matches = (entry: JournalEntry): boolean => {
     const envelope = parseEnvelope(entry);
-    // A cross-account call has two events. Unless an account is selected, show only the caller's.
+    // A cross-account call has two events. Unless an account is selected, show only the event in the caller's
+    // account.
     if (account === undefined && isOwnerCopy(envelope)) return false;
     // Check the key first, because the matcher tracks alias changes, even in entries that are not shown.
     if (keys !== undefined && !keys.matches(entry, arnsOf(envelope, bodyOf(envelope, entry)))) return false;
@@ -66,13 +73,17 @@ export async function makeFilter(data: string, options: FilterOptions, now: numb
   return { since, matches, requireKnown: () => requireKnown(data, options, keys) };
 }
 
+/** Parses the body only if it has fields that did not fit in the envelope. */
 const bodyOf = (envelope: Envelope, entry: JournalEntry): Body | undefined =>
   envelope.inBody === undefined ? undefined : parseBody(entry);
 const arnsOf = (envelope: Envelope, body: Body | undefined): readonly string[] => [
   ...(body?.resources ?? envelope.resources),
   ...envelope.uses.map((use) => use.key),
 ];
-/** The accounts of the caller and of the resources, whose owners may have events of their own. */
+/**
+ * Returns the accounts that an event concerns. The owners of its resources are included, unless they have
+ * their own copy of the event.
+ */
 const accountsOf = (envelope: Envelope, body: Body | undefined): readonly string[] => [
   envelope.account,
   ...(envelope.shared === undefined ? arnsOf(envelope, body).map(accountInArn) : []),

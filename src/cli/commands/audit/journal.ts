@@ -1,6 +1,9 @@
 /**
- * Reads the audit log for the operator's commands. The log's storage layer, the journal, is read from its
- * files in the data folder, or through the running node if it is in PostgreSQL.
+ * Reads the audit log for the operator's commands. A single server stores the log in files in the data folder
+ * (the journal), which are read directly. A high-availability cluster stores it in PostgreSQL, so it is read
+ * through the running node.
+ *
+ * A new event is durable at once, but gets its index a moment later. An entry with an index is *numbered*.
  */
 
 import { journalPath, journalTokenPath } from '../../../base/files/data-files.ts';
@@ -59,6 +62,7 @@ const throughNode = (ask: AskNode): JournalSource => ({
   waiting: async () => [],
 });
 
+/** Reads the journal's files, which store the entries in compressed blocks. */
 const inBlocks = (files: JournalFiles): JournalSource => ({
   extent: async () => files.head,
   read: (options) => files.read(options),
@@ -72,8 +76,8 @@ const inBlocks = (files: JournalFiles): JournalSource => ({
 });
 
 /**
- * Reads the log of a restored folder on which no server has started yet. Its size is unknown, so it is read
- * whole.
+ * Reads the log of a restored folder on which no server has started yet. The log's size is unknown, so
+ * `extent` reports one entry, and `range` reads to the end.
  */
 const inRestored = (folder: string, first: number): JournalSource => ({
   extent: async () => ({ first, size: first + 1 }),
@@ -101,8 +105,8 @@ async function* readFromNode(
 }
 
 /**
- * Returns the last `limit` entries that match, in order. It reads backwards until there are `enough`.
- * `next` is the index after the last numbered entry.
+ * Returns the last `limit` entries that match, in order. It reads backwards until it has found `enough`
+ * entries. `next` is the index after the last numbered entry.
  */
 export async function lastEntries(
   data: string,
@@ -124,7 +128,7 @@ export async function lastEntries(
 
 /**
  * Yields entries up to the journal's initial size, and returns the next index. The limit is needed because
- * each call adds an event.
+ * each call to the server adds an event to the log.
  */
 async function* readPages(ask: AskNode, query: JournalQuery): AsyncGenerator<JournalEntry, number> {
   let page = await ask(query);
@@ -137,8 +141,8 @@ async function* readPages(ask: AskNode, query: JournalQuery): AsyncGenerator<Jou
 }
 
 /**
- * Returns a function that reads the journal through the running node, or undefined unless it is in
- * PostgreSQL.
+ * Returns a function that reads the journal through the running node, or undefined if no node on PostgreSQL
+ * is running.
  */
 export async function findNode(data: string): Promise<AskNode | undefined> {
   // Ignore errors here, because the reader of the journal's files reports an unreadable folder.

@@ -1,9 +1,9 @@
 /**
  * Matches audit log events by the name of a key, alias, bucket or object.
  *
- * An alias matches all events of its current key, and those of an earlier key while the alias pointed to it.
- * The alias's history comes from the log. A running server is also queried for the current key, because the
- * alias may be older than the log's retention period.
+ * An alias matches all events of its current key, and the events of an earlier key from the time when the
+ * alias pointed to that key. The alias's history comes from the log. A running server is also queried for the
+ * current key, because the alias may be older than the log's retention period.
  */
 
 import { parseKeyId } from '../../../base/ids.ts';
@@ -26,7 +26,7 @@ export interface NamedKeys {
 
 /**
  * Returns a matcher for a key, alias, bucket or object. Rejects with a Failure if the alias is in neither the
- * server nor the journal, or if a plain name is both an alias and a bucket.
+ * server nor the audit log, or if a plain name is both an alias and a bucket.
  */
 export async function namedKeys(data: string, given: string): Promise<NamedKeys> {
   const name = loggedSubject(given);
@@ -55,8 +55,8 @@ export async function namedKeys(data: string, given: string): Promise<NamedKeys>
 }
 
 /**
- * Normalizes the name of a subject. Throws a Failure for the key of SSE-S3, whose uses have no events of
- * their own.
+ * Normalizes the name of a key, bucket or object. Throws a Failure for the key of SSE-S3, whose uses have no
+ * events of their own.
  */
 export function loggedSubject(given: string): string {
   if (!given.startsWith('sse-s3:')) return normalizeSubject(given);
@@ -71,6 +71,7 @@ const anyArn = (isWanted: (arn: string) => boolean): NamedKeys => ({
   matches: (_, arns) => arns.some(isWanted),
 });
 
+/** Whether an ARN, other than an S3 ARN, is `name` or ends with it. */
 const isNamed = (arn: string, name: string): boolean =>
   !arn.startsWith('arn:aws:s3:') && (arn === name || arn.endsWith(`:${name}`) || arn.endsWith(`/${name}`));
 
@@ -92,6 +93,7 @@ class AliasHistory implements NamedKeys {
   readonly #spans: Span[] = [];
   readonly #currentKeys = new Set<string>();
   readonly #others = new Set<string>();
+  /** The index of the first entry that `record` has not seen yet. */
   #next = 0;
 
   constructor(name: string) {
@@ -129,6 +131,7 @@ class AliasHistory implements NamedKeys {
   record(entry: JournalEntry): void {
     if (entry.index < this.#next) return;
     this.#next = entry.index + 1;
+    // Skip most entries without parsing them. The names of all three operations end in "Alias".
     if (!envelopeIncludes(entry, 'Alias"')) return;
     const envelope = parseEnvelope(entry);
     if (envelope.errorCode !== undefined || !CHANGES.includes(envelope.name)) return;
@@ -152,7 +155,7 @@ class AliasHistory implements NamedKeys {
   }
 }
 
-/** Returns the ARN of the event's alias, or undefined if the body was erased. */
+/** Returns the ARN of the event's alias, or undefined if the event's details were erased. */
 function aliasOf({ account, region }: Envelope, entry: JournalEntry): string | undefined {
   const body = parseBody(entry);
   const name = body?.requestParameters?.aliasName;

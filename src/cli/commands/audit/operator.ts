@@ -46,6 +46,7 @@ async function allPages<Page extends Pick<model.ListOrdersResponse, 'NextToken'>
   read: (input: model.ListOrdersRequest) => Promise<Page>,
 ): Promise<readonly Page[]> {
   const pages = [await read({})];
+  // The loop also visits the pages that it appends.
   for (const { NextToken } of pages) if (NextToken !== undefined) pages.push(await read({ NextToken }));
   return pages;
 }

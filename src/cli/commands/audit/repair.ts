@@ -1,6 +1,9 @@
 /**
  * `lockholm audit repair`: rewrites damaged segment files of the audit log while the server is stopped.
  * Intact entries are kept, lost entries are replaced with placeholders, and the damaged originals are saved.
+ *
+ * A segment is a range of consecutive entries, with a file of compressed blocks and an index file. The log's
+ * `head` has its first index, its size, and the start of its last segment.
  */
 
 import { existsSync } from 'node:fs';
@@ -33,7 +36,7 @@ import { print, printJson } from '../../terminal/output.ts';
 import { progressLine } from '../../terminal/progress.ts';
 import { openStoredLog } from './stored-log.ts';
 
-/** The entries of a segment. `end` is the first index of the next. */
+/** The range of entries in a segment. `end` is the index of the first entry of the next segment. */
 interface Span {
   readonly first: number;
   readonly end: number;
@@ -77,8 +80,8 @@ const readSegment = async (folder: string, first: number): Promise<Buffer> =>
   (await readFile(blocksPath(folder, first)).catch(ignoreMissing)) ?? Buffer.alloc(0);
 
 /**
- * Returns the damaged segments, or rejects with Failure if there are none. A segment whose files are all
- * missing counts as the end of the previous segment.
+ * Returns the damaged segments, or rejects with Failure if there are none. If all files of a segment are
+ * missing, its entries are treated as part of the previous segment.
  */
 async function findDamaged(folder: string, head: Head, files: readonly string[]): Promise<readonly Span[]> {
   // A segment's index file may still exist although its blocks file is missing.
@@ -120,6 +123,7 @@ async function repair(span: Span, head: Head, originals: string, options: Option
   return { First: first, LostEntries: lost };
 }
 
+/** Rejects unless the lost entries can be replaced with placeholders, and the user has confirmed it. */
 async function requireLossAllowed({ first, end }: Span, lost: number, head: Head, { data, yes }: Options) {
   const problem = `The segment that begins at entry ${first} has ${lost} damaged entries.`;
   const advice = 'If the backup has them, start the server, and lockholm admin scrub puts them back.';
@@ -129,8 +133,8 @@ async function requireLossAllowed({ first, end }: Span, lost: number, head: Head
     );
   if (!yes) throw new Failure(`${problem} ${advice} Otherwise add --yes.`, EXIT_USAGE);
   using log = await openStoredLog(data);
-  // If the Merkle tree does not cover the entries yet, it would include the placeholders as real entries, and
-  // no verification would show the loss.
+  // Only entries that the Merkle tree already covers may be replaced. Otherwise the tree would include the
+  // placeholders as real entries, and no verification would show the loss.
   if (log.record === undefined || first < log.record.first || end > log.record.size)
     throw new Failure(
       'The log’s tree does not cover the damaged entries yet, so they cannot be replaced. Let the server run ' +

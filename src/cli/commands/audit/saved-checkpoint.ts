@@ -1,6 +1,7 @@
 /**
- * Loads and saves the audit log checkpoint from the last `lockholm audit verify`. The next run checks that
- * the log extends it. See docs/internals/formats/log-tree.md, "Saved checkpoints".
+ * Loads and saves the audit log checkpoint from the last `lockholm audit verify`. A checkpoint is a signed
+ * statement of the log's size and Merkle root. The next run checks that the log has only grown since. See
+ * docs/internals/formats/log-tree.md, "Saved checkpoints".
  */
 import { resolve } from 'node:path';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
@@ -11,8 +12,8 @@ import { writePrivateFile } from '../../installation/user-state.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 
 /**
- * The exit code if the log contradicts a checkpoint or lacks a signature. Code 1 means that it could not be
- * checked.
+ * The exit code if the log contradicts a checkpoint or lacks a signature. Code 1 means that the log could not
+ * be checked.
  */
 export const EXIT_LOG_WRONG = 3;
 
@@ -20,7 +21,10 @@ export interface SavedCheckpoint extends Checkpoint {
   readonly key: VerifierKey;
 }
 
-/** Returns undefined if there is no such file. Rejects with Failure if it is damaged. */
+/**
+ * Loads the saved checkpoint. Returns undefined if the file is missing, and rejects with Failure if it is
+ * damaged.
+ */
 export async function loadSaved(path: string): Promise<SavedCheckpoint | undefined> {
   const text = await readFileIfExists(path);
   if (text === undefined) return undefined;
@@ -34,6 +38,7 @@ export async function loadSaved(path: string): Promise<SavedCheckpoint | undefin
   }
 }
 
+/** Saves a signed checkpoint (`note`), with the public key that verifies it. */
 export const save = (path: string, key: VerifierKey, note: string): Promise<void> =>
   writePrivateFile(resolve(path), `${key.text}\n${note}`);
 

@@ -23,7 +23,7 @@ export function registerShow(audit: Command): void {
   addServerOptions(addProfileOptions(command)).action((id, options) => auditShow(id, options, print));
 }
 
-/** Prints each event with this id. Rejects with a Failure when there is none. */
+/** Prints each event with this id. Rejects with a Failure if there is no such event. */
 export async function auditShow(
   id: string,
   options: TaskOptions,
@@ -48,6 +48,10 @@ export async function auditShow(
   });
 }
 
+/**
+ * Returns an entry's position, its hash in the Merkle tree (`leaf`), the hash of its details (`body`), and
+ * its event.
+ */
 function facts(entry: JournalEntry) {
   const { node, body } = parseEnvelope(entry);
   const leaf = leafHash(entry.envelope).toString('hex');

@@ -16,8 +16,9 @@ import { findNode, firstRetained, readJournal } from './journal.ts';
 
 /** The log as it is stored. Nothing in it has been verified. */
 export interface OpenedLog extends StoredLog, Disposable {
+  /** The database row with the Merkle tree's state and its latest signed checkpoint. */
   readonly record: TreeRecord | undefined;
-  /** The custodians' current rules, as JSON. */
+  /** The current rules for multi-party approval, as JSON. */
   readonly rules: string | undefined;
 }
 
@@ -56,8 +57,8 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
 }
 
 /**
- * Returns a reader of the tree's tiles. It fetches a page of tiles at a time, because each call adds a log
- * entry.
+ * Returns a function that reads the Merkle tree's tiles (blocks of hashes) from the running node. It fetches
+ * a page of tiles at a time, because each call adds an entry to the audit log.
  */
 function tilesOfNode(data: string, Prefix = ''): StoredLog['readTile'] {
   const pages = new Map<number, Readonly<Record<string, string>>>();

@@ -100,13 +100,14 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
       const handle = async (entry: JournalEntry) => (filter.matches(entry) ? print(entry) : undefined);
       return readFromCursor({ data, path, follow, interrupt, handle, flush: () => flush(out) });
     }
-    // Every change also logs an entry about the rows that it changed. Hide those unless `--event` is given.
+    // Each database change logs an extra entry that lists the changed rows. Hide those entries unless
+    // `--event` is given.
     const isShown = (entry: JournalEntry) =>
       filter.matches(entry) && (options.event !== undefined || !isRowsChanged(entry));
     let from = 0;
     if (limit !== undefined) {
       const { entries, next } = await lastEntries(data, isShown, limit);
-      // With `--follow`, events that have no index yet are printed later, by the loop below.
+      // With `--follow`, skip the newest events that have no index yet, because the loop below prints them.
       for (const entry of entries) if (!options.follow || entry.index < next) await print(entry);
       from = next;
     }

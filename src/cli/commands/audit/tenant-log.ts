@@ -27,7 +27,7 @@ export class TenantLog {
   readonly #search: Search;
   readonly #accessKeyId: string;
   readonly #who: string | undefined;
-  /** The token that continues after the newest event read so far. */
+  /** The pagination token that continues after the newest event read so far. */
   #position: string | undefined;
 
   private constructor(client: ApiClient, search: Search, accessKeyId: string, who: string | undefined) {
@@ -58,7 +58,7 @@ export class TenantLog {
     return new TenantLog(client, search, profile.credentials.accessKeyId, who);
   }
 
-  /** Returns the last `limit` events, oldest first. It reads no further page once it has `enough`. */
+  /** Returns the last `limit` events, oldest first. Stops reading pages once it has `enough` events. */
   async last(limit: number, enough = limit): Promise<readonly model.LogEvent[]> {
     const events: model.LogEvent[] = [];
     let token: string | undefined;
@@ -81,7 +81,7 @@ export class TenantLog {
     }
   }
 
-  /** Yields new events until it is interrupted, except those of its own polling. */
+  /** Yields new events until it is interrupted, except the events that its own polling causes. */
   async *follow(interrupt: AbortSignal): AsyncGenerator<model.LogEvent> {
     do {
       for await (const event of this.remaining(interrupt))
@@ -109,7 +109,8 @@ export class TenantLog {
       ...input,
       ...(NextToken && { NextToken }),
     });
-    // The server's filter cannot select all sessions of a role, or all callers of an account.
+    // Filter by principal here, because the server cannot select all sessions of a role, or all callers of an
+    // account.
     const principal = this.#who === undefined ? undefined : parsePerson(this.#who);
     return principal === undefined
       ? page
@@ -117,7 +118,10 @@ export class TenantLog {
   }
 }
 
-/** Converts the name of a key, bucket or object to a filter. An alias stands for its current key. */
+/**
+ * Converts the name of a key, bucket or object to the ID or ARN by which the server filters events. An alias
+ * stands for its current key.
+ */
 async function resourceOf(client: ApiClient, given: string): Promise<string> {
   const name = loggedSubject(given);
   if (name.startsWith('s3://')) return `arn:aws:s3:::${name.slice('s3://'.length)}`;

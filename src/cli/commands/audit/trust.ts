@@ -1,6 +1,7 @@
 /**
  * The options `--key` and `--witness`, which name the public keys to trust when an audit log or a signed
- * custody report is verified.
+ * custody report is verified. `--key` is the server's signing key, and a witness is an independent service
+ * that cosigns the log.
  */
 
 import { TlogError } from '../../../base/tlog/error.ts';
@@ -9,6 +10,7 @@ import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { EXIT_LOG_WRONG, keyOption } from './saved-checkpoint.ts';
 
+/** The warning for a key that the user has not named, and that was not saved earlier. */
 export const UNPINNED =
   'This key came with the evidence. Compare it with the server’s, or give it with --key.';
 
@@ -32,7 +34,7 @@ export const parseTrust = ({ key, witness = [] }: TrustOptions): Trust => ({
   witnesses: witness.map((text) => keyOption('witness', text)),
 });
 
-/** Rethrows an error, as a Failure with its own exit code if the evidence is wrong. */
+/** Rethrows an error. A verification error becomes a Failure with the exit code `EXIT_LOG_WRONG`. */
 export function failCheck(error: unknown, advice?: string): never {
   if (!(error instanceof TlogError)) throw error;
   throw new Failure(

@@ -1,7 +1,7 @@
 /**
- * `lockholm audit verify`: checks that the audit log matches its signed checkpoint, and extends the
- * checkpoint that the previous run saved. This file has the operator's check of the whole log. A tenant's
- * check is in tenant/verify.ts.
+ * `lockholm audit verify`: checks that the audit log matches its checkpoint (a signed statement of its size
+ * and Merkle root), and that it extends the checkpoint that the previous run saved. This file has the
+ * operator's check of the whole log. A tenant's check is in tenant/verify.ts.
  */
 
 import { hash } from 'node:crypto';
@@ -62,8 +62,8 @@ export function registerVerify(audit: Command): void {
 }
 
 /**
- * Returns the path of the saved checkpoint. It is named after the data folder and not after the log, because
- * a modified database could otherwise pose as a new log.
+ * Returns the path of the saved checkpoint. The file is named after the data folder and not after the log,
+ * because a modified database could otherwise pose as a new log.
  */
 const stateOf = ({ state, data }: VerifyOptions): string =>
   state ?? statePath('checkpoints', hash('sha256', resolve(data)).slice(0, 16));
@@ -106,7 +106,8 @@ async function verifyLog(
   saved: SavedCheckpoint | undefined,
   witnesses: readonly VerifierKey[],
 ) {
-  // Read the recorded tree heads before the database, so that a concurrent write cannot look like a rollback.
+  // The server records the size and root of each Merkle tree that it signs in a file. Read that file before
+  // the database, so that a concurrent write cannot look like a rollback.
   const heads = new HistoryFile(data).content.signed;
   using log = await openStoredLog(data);
   const { first = 0, checkpoint: signed } = log.record ?? {};
@@ -137,8 +138,9 @@ async function verifyLog(
       const { event, name } = parseEntry(entry.index, entry);
       approvals.add(event, name);
       if (event.envelope.name === JOURNAL_GAP) gaps.add(describeGap(parseBody(entry)?.additionalEventData));
+      // AcceptRows records that the operator accepted database rows that contradicted the audit log.
       if (event.envelope.name !== 'AcceptRows' || event.envelope.errorCode !== undefined) return;
-      // Every account has a copy of the event.
+      // Count each event once, although every account has a copy of it.
       if (accepted.at(-1) !== event.envelope.time) accepted.push(event.envelope.time);
       isNewlyAccepted = entry.index >= (saved?.size ?? 0);
     },

@@ -23,14 +23,17 @@ import { originLabel } from './line.ts';
 import { addJournalAdvice } from './tail.ts';
 import { TenantLog } from './tenant-log.ts';
 
-/** Calls of one principal with one access key from one address. */
+/** The totals of the calls that one principal made with one access key from one address. */
 interface User {
   readonly Principal: string;
   /** Absent for a service that acted without a user. */
   readonly AccessKeyId?: string;
   readonly AccessKeyName?: string;
+  /** The ID of the operator-created access key from which the credentials derive. */
   readonly OperatorCredential?: string;
+  /** The name of the single sign-on user behind the calls. */
   readonly Person?: string;
+  /** That user's ID at the identity provider. */
   readonly PersonSubject?: string;
   readonly PersonVia?: PersonVia;
   readonly SourceIPAddress: string;
@@ -89,7 +92,10 @@ const cells = (user: User): readonly string[] => [
   originLabel(user) ?? '-',
 ];
 
-/** Returns the callers of a subject, most frequent first. Rejects with a Failure for an unknown one. */
+/**
+ * Returns the callers of a key, bucket or object, most frequent first. Rejects with a Failure if the log does
+ * not contain that name.
+ */
 export async function usersOf(options: WhoOptions): Promise<readonly User[]> {
   const users = await selectUsers(options);
   const names = isTenant(options) ? new Map<string, string>() : await keyNames(options.data);
@@ -178,7 +184,9 @@ function count(calls: EventCount, users: Map<string, User>): void {
   if (Last > user.Last) user.Last = Last;
 }
 
-/** Returns the names of access keys that have one. Without a server there are none. */
+/**
+ * Returns the names of the named access keys, by key ID. The result is empty if the server is not running.
+ */
 async function keyNames(data: string): Promise<ReadonlyMap<string, string>> {
   const listed = await callOperatorIfRunning(data, 'ListAccessKeys', {});
   return new Map(

@@ -26,7 +26,7 @@ import { type OptionsOf, optionGroup, setElsewhere } from '../../terminal/option
 import { printNotice, quoteForShell } from '../../terminal/output.ts';
 import type { ServeFlag } from '../serve.ts';
 
-/** Returns the decrypted Shamir shares that the user has supplied for a seal. */
+/** Returns the decrypted Shamir shares that the user has supplied to unseal the root key. */
 export type FindShares = (state: SealState) => Promise<readonly string[]>;
 
 /** The server's settings that commands need. Each function merges flags, environment and settings file. */
@@ -34,6 +34,10 @@ export interface BackupSettings {
   readonly flags: readonly ServeFlag[];
   seal(flags: Flags): string;
   hasKeyHost(flags: Flags): boolean;
+  /**
+   * Checks that the seal can decrypt a recovery point. Returns `absent` if there is no seal, and `closed` if
+   * the seal could not be unsealed for the check.
+   */
   requireSealOpens(
     flags: Flags,
     point: SealedRecoveryPoint,
@@ -43,6 +47,7 @@ export interface BackupSettings {
   bucket(flags: Flags, url: string): BucketSettings;
   /** Returns the configured proxies, or else those of the environment. */
   proxies(flags: Flags): Proxies;
+  /** Returns the key that encrypts a repository in a bucket. */
   key(flags: Flags, findShares: FindShares): Promise<BackupKey>;
 }
 
@@ -84,12 +89,12 @@ export const addShareOption = optionGroup((command) =>
 
 /**
  * Returns the given flags that are also server settings. It omits the `--objects` flags, because a restore
- * interprets those itself.
+ * gives them its own meaning.
  */
 export const settingFlags = (command: CommandUnknownOpts): Flags =>
   Object.fromEntries(Object.entries(givenFlags(command)).filter(([name]) => !name.startsWith('objects')));
 
-/** Returns the flags of this command that `lockholm serve` needs too, each after a space. */
+/** Returns the flags of this command that `lockholm serve` needs too, each with a leading space. */
 export function repeatedFlags(command: CommandUnknownOpts): string {
   const given = givenFlags(command);
   return command.options
@@ -119,7 +124,7 @@ export const openEncrypted = async (
 ): Promise<ObjectStore | undefined> =>
   isBucketUrl(repository) ? openClient(repository, command, settings) : openCopyOfBucket(repository);
 
-/** Returns a function that reads the files of `--share`. */
+/** Returns a function that reads the Shamir shares from the files of `--share`. */
 export const givenShares =
   (command: CommandUnknownOpts): FindShares =>
   async (state) => {
@@ -131,7 +136,10 @@ export const givenShares =
     return shares;
   };
 
-/** Returns the cipher for a repository in a bucket. Its key comes from the seal or the key host. */
+/**
+ * Returns the cipher for a repository in a bucket. Its key is derived from the root key, on this machine or
+ * on the key host.
+ */
 export async function openCipher(
   command: CommandUnknownOpts,
   settings: BackupSettings,
@@ -140,7 +148,8 @@ export async function openCipher(
 }
 
 /**
- * Rejects if the seal cannot decrypt the recovery point. Prints a warning if that could not be fully checked.
+ * Rejects if the seal cannot decrypt the recovery point. Prints a warning if the seal could not be unsealed
+ * for a full check.
  */
 export async function checkSeal(
   command: CommandUnknownOpts,

@@ -16,6 +16,7 @@ export function registerDelete(backup: Command): void {
     .option('--gone', 'delete nothing, but record that no copy of the backup exists anywhere');
   addServerOptions(withRequestOptions(command)).action(async (id, { data, json, yes, gone, ...options }) => {
     const input = { BackupId: id, ...(gone === true && { Gone: true }) };
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'DeleteBackup', input, options)) return;
     if (yes !== true && gone !== true)
       throw new Failure(

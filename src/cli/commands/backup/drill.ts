@@ -1,6 +1,6 @@
 /**
- * `lockholm backup drill`: runs a restore drill, and prints its result. The drill, in server/drill/, restores
- * the backup into a temporary copy and checks that the data can be decrypted.
+ * `lockholm backup drill`: runs a restore drill, and prints its result. The drill, implemented in
+ * server/drill/, restores the backup into a temporary copy and checks that the data can be decrypted.
  */
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';

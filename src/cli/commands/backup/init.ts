@@ -12,7 +12,7 @@ import { parsePath } from '../../terminal/path-argument.ts';
 import { addBucketOptions, type BackupSettings, openClient, repeatedFlags, settingFlags } from './bucket.ts';
 
 /**
- * If root runs the command for a server of another user, returns that user, who must be able to use the
+ * Returns the user that the server runs as, if root runs this command. That user needs access to the
  * repository.
  */
 function findServerUser(command: CommandUnknownOpts, settings: BackupSettings) {

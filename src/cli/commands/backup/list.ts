@@ -38,7 +38,10 @@ export function printIncomplete(backups: readonly BackupDescription[]): void {
     for (const loss of Losses) print(`The backup in ${Path} is incomplete: ${loss}.`);
 }
 
-/** Whether the record stands for backups that the old server may have made after the restored time. */
+/**
+ * Whether the record is a placeholder that a restore has added. It stands for any backups that the old server
+ * made after the restored time.
+ */
 const isPlaceholder = ({ Kind, Status }: BackupDescription): boolean =>
   Kind === 'unknown' && Status === 'Complete';
 

@@ -60,7 +60,7 @@ export function objectBucketOf(options: ObjectOptions, proxies: Proxies): Bucket
   }
 }
 
-/** Returns the flags with which the restored server finds its bucket, each after a space. */
+/** Returns the flags with which the restored server finds its bucket, each with a leading space. */
 export function objectFlags(options: ObjectOptions): string {
   const { url, ...access } = objectBucketOf(options, NO_PROXIES) ?? {};
   if (url === undefined) return '';

@@ -38,6 +38,7 @@ export function registerPromote(backup: Command): void {
     );
   addServerOptions(withRequestOptions(command)).action(
     async ({ data, json, upToDate = false, ...options }) => {
+      // With `--request`, only write a request for multi-party approval.
       if (await writeRequest(data, 'PromoteServer', { UpToDate: upToDate }, options)) return;
       await showPromoted(await callOperator(data, 'PromoteServer', { UpToDate: upToDate }), data, json);
     },
@@ -46,7 +47,7 @@ export function registerPromote(backup: Command): void {
 
 type Promoted = OperatorOutput<'PromoteServer'>;
 
-/** Sets the exit code of a promotion that has left accounts to be secured. */
+/** Sets the exit code if some accounts must be secured after a compromise before they can be resumed. */
 export function setPromotionExitCode({ UnsecuredAccounts }: Promoted): void {
   if (UnsecuredAccounts.length > 0) process.exitCode = EXIT_INCOMPLETE;
 }
@@ -55,7 +56,8 @@ export function setPromotionExitCode({ UnsecuredAccounts }: Promoted): void {
  * Returns the lines that explain what to do with the accounts after a promotion.
  *
  * A backup from before a compromise has no record of that compromise. The server can refuse to resume the
- * accounts only after the operator has recorded it, so these lines ask the operator to do that first.
+ * accounts only after the operator has recorded the compromise again, so these lines ask the operator to do
+ * that first.
  */
 export function describeAccountSteps(
   { SuspendedAccounts, UnsecuredAccounts, MayBeCompromised }: Promoted,
@@ -117,7 +119,10 @@ export async function showPromoted(promoted: Promoted, data: string, json = fals
   for (const line of describeLockedKeyStores(status)) print(line);
 }
 
-/** Returns the lines with which the owners of key stores unlock their restored HSMs, if any must. */
+/**
+ * Returns the commands with which the owners of custom key stores unlock their restored HSMs. Lists only the
+ * HSM clusters on this machine that need a manual unlock.
+ */
 export function describeLockedKeyStores({
   HsmClusters,
   KeyStores,
@@ -147,8 +152,8 @@ export const UP_TO_DATE_ADVICE = [
 ];
 
 /**
- * Returns the shell commands that promote a restored server. If the server has custodians, the commands write
- * an approval request and have the custodians sign it.
+ * Returns the shell commands that promote a restored server. If the server requires multi-party approval, the
+ * commands write a request and have the approvers (custodians) sign it.
  *
  * @param flags The flags that select the server, quoted for a shell, with a leading space.
  * @param request The name of the request file, quoted for a shell.
@@ -158,8 +163,10 @@ export function promotionCommands(
   flags: string,
   request: string,
 ): readonly string[] {
+  // `newestPoint` is null if the restore went back to an earlier recovery point, so the server is not up to
+  // date.
   const promote = `lockholm backup promote${newestPoint === null ? '' : ' --up-to-date'}${flags}`;
-  // These names come from the backup, and have not been authenticated yet.
+  // Sanitize the names, because they come from the backup and have not been authenticated yet.
   const [first, ...others] = custodians.map((name) => quoteForShell(printable(name)));
   if (first === undefined) return [promote];
   const approve = `lockholm custodians approve ${request} --key SSH-KEY`;

@@ -21,7 +21,7 @@ async function effectsOf(data: string, allowsIncomplete: boolean): Promise<reado
   const { Backups } = await callOperator(data, 'ListBackups', {});
   const record = Backups.findLast(({ Path, Status }) => Path === Repository && Status === 'Complete');
   const isInBucket = isBucketUrl(Repository);
-  // The record of a bucket keeps the time of its first recovery point, even if that was pruned.
+  // Show no period for a bucket, whose record keeps the time of its first recovery point even after pruning.
   const period = record === undefined || isInBucket ? '' : `, from ${record.Created} until now`;
   return [
     `This takes a new snapshot, and erases all earlier recovery points in ${Repository}${period}, for all accounts.`,
@@ -48,6 +48,7 @@ export function registerPrune(backup: Command): void {
     );
   addServerOptions(withRequestOptions(command)).action(async ({ data, json, ...options }) => {
     const input = options.allowIncomplete ? { AllowIncomplete: true } : {};
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'PruneBackup', input, options)) return;
     await confirm(await effectsOf(data, options.allowIncomplete === true), 'Erase them?', options.yes);
     const line = progressLine();

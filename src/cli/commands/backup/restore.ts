@@ -113,7 +113,8 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       objectBucket,
       database: postgres?.database,
       volumeData,
-      // A repository in a bucket needs no such check, because only the right seal can decrypt it.
+      // Check the seal only for a repository in a folder. An encrypted repository opens only with the right
+      // seal.
       ...(client === undefined && {
         checkSeal: (point: SealedRecoveryPoint) => checkSeal(self, settings, point),
       }),
@@ -169,7 +170,8 @@ export function parseInstant(given: string): number {
 
 /**
  * Returns the command that switches a service from `lockholm init` to the restored folder, if its
- * configuration names another folder. Without it, the next start of the service would open the old data.
+ * configuration names another folder. Without that command, the next start of the service would open the old
+ * data.
  */
 function switchFolderCommands({ data, config }: Options): readonly string[] {
   const found = findSettingsFile(config);
@@ -199,13 +201,15 @@ function nextSteps(
   options: Options,
   flags: string,
 ): readonly string[] {
+  // `generation` is the version of the seal that the backup needs. `isFinal` is true after `backup
+  // hand-over`.
   const { newestPoint, path, time, seal: generation, store, isFinal } = restore;
   const { data, config, volumeData } = options;
   const where = `--data ${quoteForShell(data)}`;
   const storeFlag = options.store === undefined ? '' : ` --store ${options.store === '' ? "''" : 'URL'}`;
   const serve = `  lockholm serve ${where}${storeFlag}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
-  // A server that root starts by hand would fill the service's repository with files that the service cannot
-  // read.
+  // Start an installed server through systemd. If root started it by hand, it would write files into the
+  // repository that the service cannot read.
   const isService = config === SYSTEM_FILE && existsSync(filesBeside(config).unit);
   const start = isService
     ? [

@@ -1,6 +1,6 @@
 /**
- * `lockholm approve`: a custodian (an approver of sensitive operator actions) reviews a request or a legal
- * finding, and signs it with an SSH key.
+ * `lockholm custodians approve`: a custodian (an approver of sensitive operator actions) reads a request, or
+ * a reviewer's finding on a completed action, and signs it with an SSH key.
  */
 
 import { stat } from 'node:fs/promises';

@@ -32,14 +32,14 @@ export function registerCustodians(program: Command): void {
     );
   addServerOptions(withRequestOptions(set)).action(async (path, options) => {
     const Rules = await readRules(path);
-    // The server checks this again when the request is run.
+    // `First` is true if the server has no rules yet. The server checks this again when the request is run.
     const First = (await fetchCustodians(options.data)) === null;
     await requireRequest(options.data, 'PutRules', { Rules, First }, options);
   });
   registerShow(custodians);
 }
 
-/** Returns the file as JSON. The server validates it. */
+/** Reads the YAML file, and returns its content as JSON. The server validates the rules. */
 async function readRules(path: string): Promise<string> {
   const document = parseDocument(await readText(path));
   const [error] = document.errors;

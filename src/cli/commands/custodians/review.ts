@@ -1,6 +1,7 @@
 /**
  * `lockholm custodians review`: lists the operator actions that ran with multi-party approval, and records a
- * reviewer's signed finding on whether an action was justified.
+ * reviewer's signed finding on whether an action was justified. In an action's record, `statement` is the
+ * signed request.
  */
 
 import { type Command, Option } from 'commander';

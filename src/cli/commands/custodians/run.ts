@@ -1,6 +1,6 @@
 /**
- * `lockholm custodians run`: submits a request that the custodians have signed (multi-party approval), or a
- * reviewer's signed finding, and shows the result.
+ * `lockholm custodians run`: submits a request that the custodians (the approvers of sensitive operator
+ * actions) have signed, or a reviewer's signed finding on a completed action, and shows the result.
  */
 
 import type { Command } from 'commander';
@@ -40,6 +40,7 @@ const showCredentials: FollowUp<OperatorOutput<'CreateAccount' | 'CreateAccessKe
   );
 };
 
+/** Prints each field of the result. */
 const showMembers: FollowUp<object> = (output) =>
   printFacts(
     Object.entries(output).map(([name, value]) => [
@@ -64,7 +65,7 @@ const followUps: FollowUps = {
   RotateSeal: (state, data, _path, input) => followRotation(state, data, input),
 };
 
-/** With `--json`, these operations still need their exit codes. */
+/** The follow-ups for `--json`. Only operations that set an exit code need one. */
 const jsonFollowUps: FollowUps = {
   PromoteServer: (promoted, data) => showPromoted(promoted, data, true),
   RotateSeal: (state, data, _path, input) => followRotation(state, data, input, true),
@@ -94,7 +95,7 @@ export async function runSigned(
   const { id, operation, input } = file.statement;
   if (operation === 'RetrieveObjects')
     throw new Failure(`Nothing was done. To run this request, ${howToRun(operation, quoteForShell(path))}.`);
-  // The file names the operation, so the compiler cannot relate the output to its follow-up.
+  // The cast is needed because the operation's name comes from the file, so its output type is unknown.
   const followUp = ((json ? jsonFollowUps : followUps) as Readonly<Record<string, FollowUp<object>>>)[
     operation
   ];

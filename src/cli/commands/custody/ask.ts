@@ -20,6 +20,10 @@ import { paragraph } from '../../terminal/text-layout.ts';
 import { pathBlocks, questionLine } from './paths-text.ts';
 
 const MAX_WIDTH = 80;
+/**
+ * The values of `--question`: can the actor obtain the key material (M), use the key (U), or see plaintext
+ * (P)?
+ */
 const QUESTIONS = { material: 'M', use: 'U', plaintext: 'P', M: 'M', U: 'U', P: 'P' } as const;
 
 const defineCommand = (custody: Command) =>
@@ -67,8 +71,8 @@ export function registerAsk(custody: Command): void {
   defineCommand(custody).action(async (Who, Subject, options) => {
     const found = await callCustody(options, 'AskCustody', { Who, Subject, WhatIf: options.whatIf });
     const Question = options.question && QUESTIONS[options.question];
-    // The server can list all access paths only for the current state. A `--what-if` answer has a single
-    // proof.
+    // The server can list all access paths only for the current state. With `--what-if`, only the one path in
+    // the answer is shown.
     const Explanation =
       options.why && !options.whatIf
         ? await callCustody(options, 'ExplainCustody', { Subject, Actor: Who, Question })
@@ -116,8 +120,8 @@ function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions):
 }
 
 /**
- * Returns what the answer assumes about the set-up, and its next step. `hint` follows a step that has
- * commands.
+ * Returns the paragraphs that state the answer's assumptions about the deployment, and the recommended next
+ * step. `hint` is appended if that step has commands.
  */
 export function nextParagraphs(found: AskCustodyResponse, hint: string): readonly string[] {
   const { Answer, Because, Noticed, Assumed, Next, After } = found;

@@ -1,6 +1,9 @@
 /**
  * `lockholm custody compare`: prints a table of the encryption options, and of who could read the data with
- * each.
+ * each option.
+ *
+ * In the server's response, `Ways` are the encryption options (the table's rows), and `Parties` are the
+ * people and organizations (its columns).
  */
 
 import type { Command } from 'commander';
@@ -15,6 +18,7 @@ import { print, printJson, quoteForShell } from '../../terminal/output.ts';
 import { paragraph, splitTable, textTable } from '../../terminal/text-layout.ts';
 import { nextParagraphs } from './ask.ts';
 
+/** The line width if the output is not a terminal. */
 const PIPE_WIDTH = 120;
 
 export function registerCompare(custody: Command): void {
@@ -52,7 +56,7 @@ export function registerCompare(custody: Command): void {
 }
 
 /**
- * Returns the recommended next step. It comes from the call behind `custody ask`, so the two commands always
+ * Returns the recommended next step. It uses the same API call as `custody ask`, so the two commands always
  * agree.
  */
 async function nextStepLines(found: CompareEncryptionResponse, options: CustodyOptions, width: number) {

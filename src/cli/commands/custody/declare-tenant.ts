@@ -1,6 +1,7 @@
 /**
- * `lockholm custody declare` for a tenant, who can declare only the account's jurisdiction and the hosting
- * provider of its own HSM machines.
+ * `lockholm custody declare` for a tenant. A declaration gives the custody report a fact that the server
+ * cannot detect. A tenant can declare only the account's jurisdiction (`--law`), and the hosting provider of
+ * its own HSM machines.
  */
 
 import * as model from '../../../base/aws/shapes/lockholm.ts';
@@ -63,7 +64,10 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
     );
 }
 
-/** Finds one of the account's HSM machines by address or id. Without a name, there must be exactly one. */
+/**
+ * Finds one of the account's HSM machines by address or id. If no name is given, the account must have
+ * exactly one machine.
+ */
 async function findMachine(api: ApiClient, name: string | undefined): Promise<model.HsmMachine> {
   const { Machines } = await api.call(model, 'ListHsmMachines', {});
   const [found, ...others] = Machines.filter(

@@ -1,7 +1,7 @@
 /**
  * `lockholm custody declare`: records the facts that the custody report needs but the server cannot detect,
  * such as who hosts and administers the machine, and in which jurisdiction. The operator's answers are
- * written to the configuration file, and a tenant's are sent to the API.
+ * written to the configuration file, and a tenant's answers are sent to the API.
  */
 
 import { readFileSync } from 'node:fs';
@@ -123,10 +123,10 @@ const defineCommand = (custody: Command) =>
     ),
   );
 
-/** `--host` is the name that `--machine` had in 0.3. */
+/** The command's options. The hidden flag `--host` is the name that `--machine` had in version 0.3. */
 type Given = OptionsOf<typeof defineCommand, keyof Answers>;
 
-/** This command finds the data folder itself. */
+/** The options, with `data` optional, because this command resolves the data folder itself. */
 type Options = Answers & Omit<Given, 'data' | keyof Answers> & Partial<Pick<Given, 'data'>>;
 
 export function registerDeclare(custody: Command): void {
@@ -175,6 +175,7 @@ async function declareAsOperator(
   try {
     declareAnswers(file, answers, about);
   } catch (error) {
+    // If a name is unknown, ask the server for the names in its custody report, and try again.
     const all = error instanceof UnknownParty ? await known.withReported(data) : undefined;
     if (all === undefined) throw error;
     declareAnswers(file, answers, { ...about, known: all });
@@ -194,6 +195,7 @@ async function declareAsOperator(
   if (obstacle) printNotice(obstacle);
 }
 
+/** Returns the accounts that are declared to belong to the operator. */
 const ownAccounts = ({ facts }: Pick<DeclarationsFile, 'facts'>): readonly string[] =>
   facts.flatMap(({ fact, account }) => (fact === 'selfhosted' ? (account ?? []) : []));
 
@@ -218,8 +220,8 @@ async function settingsFileOf(data: string): Promise<string> {
 }
 
 /**
- * Whether a file looks like a Lockholm configuration. The path comes from the API process, which must not be
- * able to make root rewrite another program's file.
+ * Whether a file looks like a Lockholm configuration. The check is needed because the API process supplies
+ * the path. If that process is compromised, it must not be able to make root rewrite another program's file.
  */
 function isSettingsFile(config: string): boolean {
   if (!/\.ya?ml$/.test(config)) return false;
@@ -232,7 +234,8 @@ function isSettingsFile(config: string): boolean {
 }
 
 /**
- * Reloads the settings of the server on `data`. Returns why the facts in `path` may not be in force, if so.
+ * Reloads the settings of the server on `data`. Returns a message if the declarations in `path` may not be in
+ * force, and otherwise undefined.
  */
 async function applyToServer(path: string, data: string): Promise<string | undefined> {
   const config = `--config ${quoteForShell(path)}`;
@@ -248,7 +251,10 @@ async function applyToServer(path: string, data: string): Promise<string | undef
   }
 }
 
-/** Asks the questions that decide most answers. An empty answer keeps the current declaration. */
+/**
+ * Prompts for the declarations that affect the custody report most. An empty answer keeps the current
+ * declaration.
+ */
 async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: Terminal): Promise<Answers> {
   const instead = 'There is no terminal to prompt on: give the answers as options (--help).';
   const question = async (text: string, now: readonly string[]) =>

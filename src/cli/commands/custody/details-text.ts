@@ -1,6 +1,7 @@
 /**
  * Formats `lockholm custody report --details` for one subject, such as a key or bucket: the answer to each
- * question, the history of its key material, and its cost.
+ * question (who can obtain the key, use the key, or see data in transit), the history of its key material
+ * (its lineage), and its cost.
  */
 import { printable } from '../../../base/text/printable.ts';
 import { questions } from '../../../custody/evaluate-facts.ts';
@@ -14,8 +15,8 @@ const HEAD = ['NAME IN COMMANDS', 'CAN OBTAIN THE KEY', 'CAN USE THE KEY', 'SEES
 export const formatMoney = (usd: number): string => `$${usd.toFixed(2)}`;
 
 /**
- * Returns the answers for single parties, and a table with a row for each actor and a column for each
- * question.
+ * Returns the answers for the people and organizations that the short report omits, and a table with a row
+ * for each actor and a column for each question.
  */
 export const questionsText = ({ rows, answers }: SubjectReport, width: number): readonly string[] => [
   ...answersText(

@@ -1,4 +1,7 @@
-/** Formats the access paths behind an answer of `lockholm custody ask --why`. */
+/**
+ * Formats the access paths behind an answer of `lockholm custody ask --why`. An access path is a sequence of
+ * steps by which a person or organization could get the key or the data.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { ExplainCustodyResponse, Path } from '../../../base/aws/shapes/lockholm.ts';
 import { joinWords, partyText } from '../../../server/custody/text/party-names.ts';
@@ -8,7 +11,9 @@ import { stepLines } from '../../../server/custody/text/proof-steps.ts';
 export const questionLine = ({ Subject, Stopped, Answer }: ExplainCustodyResponse, asked: string): string =>
   `${Subject}${Stopped ? ', once it is stopped' : ''}: ${asked}: ${Answer}`;
 
-/** Returns a block of lines for each path. */
+/**
+ * Returns a block of lines for each access path. Paths that open only when the server next starts come last.
+ */
 export function pathBlocks({ Paths, FromNextStart = [] }: ExplainCustodyResponse): readonly Block[] {
   const later = FromNextStart.filter((path) => !Paths.some((known) => isDeepStrictEqual(known, path)));
   return [...blocksOf(Paths), ...(later.length > 0 ? [['From the next start:'], ...blocksOf(later)] : [])];

@@ -77,13 +77,15 @@ export function registerReport(custody: Command): void {
   });
 }
 
+/** The line width if the output is not a terminal. */
 const PIPE_WIDTH = 120;
 
 /**
- * Prints one line about a subject: who can read it, and the command that shows the full report.
+ * Prints one line about a key, bucket or other resource: who can read it, and the command that shows the full
+ * report.
  *
- * Until the server's hosting is declared, it prints only the command. The verdict would rest on worst-case
- * assumptions, which the full report lists and a single line cannot.
+ * Until the operator has declared who hosts the server, it prints only the command. The verdict would rest on
+ * worst-case assumptions, which the full report lists and a single line cannot.
  */
 export async function printSummary(options: CustodyOptions, subject: string, target: Target): Promise<void> {
   const { subjects, warnings, omitted, unknown, host } = await fetchReport(options, subject);
@@ -93,7 +95,8 @@ export async function printSummary(options: CustodyOptions, subject: string, tar
   const command = commandLine(target, 'custody', 'report', found.aliases[0] ?? found.name);
   if (isHostingAssumed(unknown, host)) return print(printable(`To see who can access it: ${command}`));
   print(printable(`${summaryText(found)} More: ${command}`));
-  // The summary omits the parties without access, so only an "Only through" answer needs the caveats.
+  // Print the assumptions only for the answer "Only through", which means that a party needs the cooperation
+  // of others. The summary omits the parties that have no access, so their answers need no caveat.
   if (found.answers.some(({ isMain, level }) => isMain && level === 'only-through'))
     for (const caveat of assumptionNotes([found])) print(printable(caveat));
 }
@@ -108,7 +111,7 @@ function parseFailIf(text: string): Condition {
 
 /**
  * Fetches the extra content of the HTML page: the comparison of encryption options for a full report, or the
- * recommended next step for a single subject.
+ * recommended next step for a single resource.
  */
 async function fetchExtras(
   options: Options,
@@ -124,8 +127,8 @@ async function fetchExtras(
 }
 
 /**
- * Throws a Failure if a condition holds. A subject that could not be evaluated also fails, as it may hide a
- * breach.
+ * Throws a Failure if a condition holds. Also throws if a resource could not be evaluated, because that
+ * resource might meet a condition.
  */
 function check(report: Report, conditions: readonly Condition[]): void {
   const unjudged = report.omitted.find(({ empty }) => !empty);

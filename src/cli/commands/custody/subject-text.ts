@@ -1,5 +1,6 @@
 /**
- * Formats the custody report for one subject, such as a key or bucket: whether each main party can read it.
+ * Formats the custody report for one subject, such as a key or bucket: whether the hosting provider,
+ * governments and the other main parties can read it.
  */
 import { parseInstruction } from '../../../base/text/next-step.ts';
 import { printable } from '../../../base/text/printable.ts';
@@ -34,8 +35,8 @@ export const subjectText = (
 ];
 
 /**
- * Formats a note. A command at its end is not wrapped like prose, because a line break inside a quoted name
- * could make the rest run as code when pasted.
+ * Formats a note. If the note ends with a command, that command is not wrapped like prose. A line break
+ * inside a quoted name could make the rest run as code when it is pasted.
  */
 function noteText(note: string, width: number, target: Target): readonly string[] {
   const step = parseInstruction(note);

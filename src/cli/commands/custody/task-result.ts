@@ -1,4 +1,7 @@
-/** Prints the result of a task, followed by the custody answer for the resource that the task has changed. */
+/**
+ * Prints the result of a command that has created or changed a resource (a task), followed by the custody
+ * report's summary of who can read that resource.
+ */
 import { existsSync } from 'node:fs';
 import { hasProfileVariable, profileNameOf } from '../../../base/aws/profiles/resolve.ts';
 import { messageOf } from '../../../base/errors.ts';
@@ -7,8 +10,8 @@ import type { TaskOptions, TaskResult } from '../../client/task.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 
 /**
- * Prints a task's result, and one line about who can read the resource. The task is done, so a failure to get
- * that line is only a notice.
+ * Prints a task's result, and one line about who can read the resource. The task has already succeeded, so a
+ * failure to fetch that line only prints a notice.
  */
 export async function finishTask(options: TaskOptions, result: TaskResult): Promise<void> {
   if (options.json) printJson(result.data);
@@ -21,15 +24,16 @@ export async function finishTask(options: TaskOptions, result: TaskResult): Prom
 }
 
 /**
- * Prints the custody summary. Setting the endpoint requests it as the tenant, from the server that the task
- * used.
+ * Prints the custody summary. It sets the endpoint, so that the summary comes from the server that the task
+ * used, with the tenant's credentials.
  */
 async function printCustody(options: TaskOptions, subject: string): Promise<void> {
   const endpointUrl = (await loadProfile(options)).endpoint.origin;
   const asTenant = { ...options, endpointUrl };
-  // Without a profile, the suggested command would use the data folder, which a tenant does not have.
+  // The suggested command needs a profile or a data folder. If it has neither, add the endpoint to it.
   const isComplete = options.profile !== undefined || existsSync(options.data);
-  // AWS_PROFILE may have been set for this command alone. An access key in the environment overrides it.
+  // Also add the profile, because AWS_PROFILE may have been set for this command alone. An access key in the
+  // environment overrides that variable.
   const { env } = process;
   const profile =
     !env.AWS_ACCESS_KEY_ID && hasProfileVariable(env) ? profileNameOf(options.profile, env) : undefined;

@@ -26,7 +26,8 @@ import { theftText } from './theft-text.ts';
 const MIN_WIDTH = 40;
 
 /**
- * Returns the answers, which are meant to fit on one screen, and with `withDetails` the evidence behind them.
+ * Returns the report's text. The answers are meant to fit on one screen, and `withDetails` adds the evidence
+ * behind them.
  */
 export function reportText(
   report: Report,

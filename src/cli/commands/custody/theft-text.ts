@@ -31,7 +31,7 @@ export function theftText({ reported, forEver, remaining }: TheftReport, width: 
 
 /**
  * Formats the steps of one account. The operator sees every account's steps, but has credentials only for the
- * first account, so commands for the others get a placeholder profile.
+ * first account, so commands for the other accounts get a placeholder profile.
  */
 function groupLines(
   account: string,
@@ -61,7 +61,10 @@ const withDataFolder =
     steps: item.steps.map((step) => step.replaceAll('DATA_FOLDER', () => quoteForShell(data))),
   });
 
-/** Commands are not wrapped, so that they can be copied. Items with the same steps show them once. */
+/**
+ * Formats the items with their commands, which are not wrapped, so that they can be copied. Consecutive items
+ * with the same commands show them once.
+ */
 const itemLines = (items: readonly Item[], width: number, target: Target): readonly string[] =>
   items.flatMap(({ name, why, steps }, index) => [
     ...wrapText(unpadded(`- ${name}: ${why}`), width, '  '),

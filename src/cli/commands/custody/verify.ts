@@ -1,4 +1,7 @@
-/** `lockholm custody verify`: checks the signature and the checkpoint of a saved custody report, offline. */
+/**
+ * `lockholm custody verify`: checks a saved custody report offline. It verifies the server's signature, and
+ * the report's checkpoint, which is the signed state of the audit log when the report was made.
+ */
 
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
@@ -14,6 +17,7 @@ import { print, printFacts, printJson } from '../../terminal/output.ts';
 import { addTrustOptions, failCheck, parseTrust, UNPINNED } from '../audit/trust.ts';
 import { reportText } from './text.ts';
 
+/** The line width if the output is not a terminal. */
 const PIPE_WIDTH = 120;
 
 const defineCommand = (custody: Command) =>

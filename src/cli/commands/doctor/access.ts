@@ -1,6 +1,6 @@
 /**
  * The checks of `lockholm doctor` for access control: credentials, TLS, SSO, proxies, the sandbox, the
- * custody declarations and the custodians.
+ * declarations for the custody report (`facts`), and multi-party approval (`custodians`).
  */
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -33,6 +33,7 @@ import {
 } from './check.ts';
 import { checkProviderConnection } from './connections.ts';
 
+/** Checks that no root access key is stored on the same disk as the data. */
 const credentials: Check = async ({ settings: { data, recoveryFolder } }) => {
   const folders = [
     data,
@@ -102,8 +103,8 @@ const signIn: Check = (doctorContext) => {
 };
 
 /**
- * Checks that the account still has the identity provider and the roles for SSO. Its administrators can
- * delete them.
+ * Checks that the account still has the identity provider and the roles for SSO. The account's administrators
+ * can delete them.
  */
 function checkAccount(doctorContext: DoctorContext, issuer: string) {
   const { settings, status, file, command } = doctorContext;
@@ -139,7 +140,7 @@ function checkAccount(doctorContext: DoctorContext, issuer: string) {
 
 /**
  * Whether a network is too large to contain only trusted machines: more than 65,536 IPv4 addresses, or more
- * than one IPv6 site.
+ * than an IPv6 /48.
  */
 export const isWide = (network: string): boolean =>
   Number(network.split('/')[1]) < (network.includes(':') ? 48 : 16);
@@ -152,6 +153,7 @@ const proxies: Check = ({ settings, status, set }) => {
   );
 };
 
+/** Checks that the server accepts S3 requests with the bucket in the host name. */
 const s3Domain: Check = ({ settings, set }) => {
   const { publicUrl, listen, trustedProxies } = settings;
   const isLocal = isLoopback(listen.host) && trustedProxies.length === 0;
@@ -202,6 +204,7 @@ const sandbox: Check = (doctorContext) => {
     );
   const [setting, secret] =
     settings.keyHost === null ? ['seal', settings.seal] : ['key-host-key', settings.keyHostKey];
+  // The sandboxed process could reach a service manager if it runs as a user service, or as root.
   const mayReachManager = manager.length > 0 || statSync(settings.data).uid === 0;
   return passUnless(
     ...found.Readable.map((path) =>
@@ -284,6 +287,7 @@ function missingFacts(
 
 const REQUEST = ['--request', 'FILE', '--by', 'NAME', '--reason', 'TEXT'];
 
+/** Checks that multi-party approval is in force, and that the seal was rotated after it was set up. */
 const custodians: Check = async (doctorContext) => {
   const { settings, status, file, command } = doctorContext;
   if (status === undefined) return NEEDS_SERVER;

@@ -26,9 +26,9 @@ export interface Finding {
    */
   readonly Level: 'ok' | 'skipped' | 'note' | 'accepted' | 'problem';
   readonly Detail?: string;
-  /** A line for a shell. The operator replaces words in capitals. */
+  /** A shell command that fixes the finding. Words in capitals are placeholders. */
   readonly Command?: string;
-  /** Set on a problem that `--accept` does not cover. */
+  /** Set on a problem that `--accept` cannot suppress. */
   readonly IsFault?: true;
   /** Distinguishes this problem from others of the same check. One problem of each check may omit it. */
   readonly Cause?: string;
@@ -46,7 +46,7 @@ export const problem = (Detail: string, Command: string, Cause?: string): Findin
   Command,
   ...(Cause !== undefined && { Cause }),
 });
-/** A problem that is never intentional, and so cannot be accepted. */
+/** Returns a problem that is never intentional, so `--accept` cannot suppress it. */
 export const fault = (Detail: string, Command: string): Finding => ({
   ...problem(Detail, Command),
   IsFault: true,
@@ -63,7 +63,7 @@ export const skipped = (Detail: string, Command?: string): Finding => ({
 /** The result of a check that ran and found nothing. */
 export const PASSED: Finding = { Level: 'ok' };
 
-/** Returns the candidates that are not `false`, or `PASSED` if there are none. */
+/** Returns the candidates that are not `false`, or `PASSED` if all are `false`. */
 export function passUnless(...candidates: readonly (Finding | false)[]): Findings {
   const [first = PASSED, ...others] = candidates.filter((each) => each !== false);
   return [first, ...others];
@@ -86,7 +86,10 @@ export interface DoctorContext {
   readonly settings: Settings;
   /** The kind of host, or undefined on a server. */
   readonly kind: KindName | undefined;
-  /** Whether restore drills run on another node. Only that node has their results. */
+  /**
+   * Whether restore drills run on another node. Only that node of the high-availability cluster has their
+   * results.
+   */
   readonly isAnotherNode: boolean;
   readonly status: Status | undefined;
   /**
@@ -95,21 +98,27 @@ export interface DoctorContext {
    */
   readonly outage: { readonly reason: string; readonly isRunning: boolean } | undefined;
   readonly startProblems: readonly string[];
-  /** The results of connecting to other services. Undefined if a running server could not be asked. */
+  /** The results of connecting to other services. Undefined if a running server did not respond. */
   readonly dependencies: readonly Dependency[] | undefined;
-  /** The seal of the running server, and that of the settings, as far as they can be read. */
+  /**
+   * The states of the running server's seal and of the configured seal. A seal that cannot be read is
+   * omitted.
+   */
   readonly seals: readonly SealState[];
-  /** Why the seal of the settings cannot be read, or why its key host is unavailable. */
+  /** Why the configured seal cannot be read, or why its key host is unavailable. */
   readonly sealProblem: string | undefined;
   /** The absolute path of the configuration file. */
   readonly file: string | undefined;
   /** The options of `systemctl` that select the server's service manager. */
   readonly manager: readonly string[];
-  /** Returns the output of a program of the system, or undefined if it is missing or fails. */
+  /**
+   * Returns the output of a system program such as `systemctl`, or undefined if the program is missing or
+   * fails.
+   */
   query(program: string, ...args: readonly string[]): string | undefined;
-  /** Returns a line that runs `lockholm` on this server. */
+  /** Returns a command line that runs `lockholm` on this server. */
   command(...words: readonly string[]): string;
-  /** Returns a line that changes settings, each given as NAME=VALUE. */
+  /** Returns a command line that changes settings, each given as NAME=VALUE. */
   set(...pairs: readonly string[]): string;
 }
 
@@ -185,8 +194,8 @@ async function askDependencies(
 }
 
 /**
- * Returns the results of the server's connection tests, plus any disconnected HSM hosts. The status reports
- * an unreachable key host or volume host directly, but an HSM host only through its HSMs.
+ * Returns the results of the server's connection tests, plus any disconnected HSM hosts. Only HSM hosts need
+ * to be added, because the server's status already reports an unreachable key host or volume host.
  */
 async function askRunningServer(data: string): Promise<readonly Dependency[]> {
   const { Dependencies } = await callOperator(data, 'TestConnections', {});

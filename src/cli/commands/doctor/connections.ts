@@ -42,8 +42,8 @@ const connections: Check = (doctorContext) => {
 };
 
 /**
- * Returns the cause for `--accept`. A setting that lists several hosts has one cause for each, so that
- * accepting one does not hide the others.
+ * Returns the name under which `--accept` suppresses this problem. For a setting that lists several hosts,
+ * each host has its own name, so that accepting one host does not hide the others.
  */
 function causeOf({ Setting, Target }: Dependency): string {
   if (Setting === 'machines') return Target;

@@ -1,6 +1,9 @@
 /**
  * The checks of `lockholm doctor` for the data, the seal and the backups. The data must survive the loss of a
  * disk, and a copy of one disk must not be enough to decrypt it.
+ *
+ * The *recovery folder* holds what a restore needs besides the backup, such as copies of the seal and the
+ * configuration file. Its disk is normally disconnected and kept in a safe.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -28,6 +31,7 @@ import {
   skipped,
 } from './check.ts';
 
+/** The longest acceptable time since the last restore drill. */
 const DRILL_DAYS = 90;
 const ON_FIRST_NODE = skipped(
   'Only the node that runs drills can check this.',
@@ -35,12 +39,14 @@ const ON_FIRST_NODE = skipped(
 );
 
 /**
- * Whether a copy of the disk is enough to unseal with this slot. A slot that runs a program counts, unless
- * the operator has declared it with `--off-disk`.
+ * Whether a copy of the disk is enough to unseal with this slot, which is one of the seal's unseal methods.
+ * That is assumed of every method except a quorum of people, unless the operator has declared it with
+ * `--off-disk`.
  */
 const opensAlone = ({ Kind, OffDisk }: { readonly Kind: string; readonly OffDisk: boolean }): boolean =>
   Kind !== 'quorum' && !OffDisk;
 
+/** Checks that no seal that unseals without people is on the same disk as the data or the backup. */
 const seal: Check = ({ seals, settings, command, set }) => {
   if (seals.length === 0) return fault(`${settings.seal} cannot be read.`, command('serve', '--check'));
   const files = seals.flatMap((state) => [
@@ -66,6 +72,7 @@ const seal: Check = ({ seals, settings, command, set }) => {
   return passUnless(...findings);
 };
 
+/** Checks that the recovery folder has a current copy of the seal, on a disk of its own. */
 const sealCopy: Check = (doctorContext) => {
   const { settings, set } = doctorContext;
   const { seal: path, recoveryFolder: folder } = settings;
@@ -80,7 +87,7 @@ const sealCopy: Check = (doctorContext) => {
   const renew = `cp --backup=numbered ${quoteForShell(path)} ${quoteForShell(copy)}`;
   if (!existsSync(copy))
     return doctorContext.isAnotherNode ? ON_FIRST_NODE : checkAbsentCopy(doctorContext, copy, renew);
-  // The root profile names ca.pem by its path, so that file stays. It has no secret.
+  // Do not move ca.pem, which has no secret. The root user's AWS profile refers to it by its path.
   const secrets = `find ${quoteForShell(folder)} -maxdepth 1 -type f ! -name ca.pem`;
   const move = `${secrets} -exec mv -t /REMOVABLE-DISK {} + && ${name}`;
   const beside = findDataBeside(copy, settings) ?? (shareDisk(copy, path) ? dirname(path) : undefined);
@@ -114,8 +121,8 @@ const noteRenewal = ({ cert, key }: RenewedCertificate, folder: string) =>
   );
 
 /**
- * Checks the recovery folder's copies of the files that `lockholm init --restore` needs. They can be compared
- * only while the folder's disk is connected.
+ * Checks the recovery folder's copies of the files that `lockholm init --restore` needs. The files can be
+ * compared only while the folder's disk is connected.
  */
 const recoveryCopies: Check = ({ settings, file }) => {
   const { recoveryFolder: folder } = settings;
@@ -144,12 +151,13 @@ const recoveryCopies: Check = ({ settings, file }) => {
   return passUnless(...findings, ...renewed.map((each) => noteRenewal(each, folder)));
 };
 
+/** Whether the seal was rotated, or its unseal methods were changed, since it was created. */
 const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
   Generation > 1 || Slots.length + RemovedSlots.length > 1;
 
 /**
- * Checks a copy of the seal that is not connected, as is normal for one in a safe. Only a restore drill with
- * that copy shows that it is current.
+ * Checks the seal's copy while its disk is disconnected, as is normal for a disk in a safe. Only a restore
+ * drill with that copy proves that the copy is current.
  */
 async function checkAbsentCopy({ settings, seals, command }: DoctorContext, copy: string, renew: string) {
   const last = await readLastDrill(settings.data);
@@ -173,7 +181,7 @@ const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
 
 /**
  * Checks that an off-site backup is declared. The server cannot see the backup machine, so this check never
- * passes: it gives a note, or is skipped once there is a declaration.
+ * passes. It gives a note if there is no declaration, and is skipped otherwise.
  */
 const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) => {
   if (path === null) return skipped('There is no backup to copy off-site.');

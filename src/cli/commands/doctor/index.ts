@@ -41,7 +41,8 @@ const names = Object.keys({ ...serverChecks, ...postgresChecks, ...machineChecks
 
 function checksFor({ kind, settings, status }: DoctorContext): Readonly<Record<string, Check>> {
   if (kind !== undefined) return checksOf(kind);
-  // A node may have been started with --store, which its configuration file does not show.
+  // Also check the status, because a high-availability node may have been started with --store instead of a
+  // setting in its configuration file.
   const isNode = settings.store !== null || status?.Database !== undefined;
   return {
     ...serverChecks,
@@ -52,7 +53,7 @@ function checksFor({ kind, settings, status }: DoctorContext): Readonly<Record<s
 
 type NamedFinding = Finding & { readonly Check: string };
 
-/** Returns the name by which `--accept` covers a problem. */
+/** Returns the name by which `--accept` suppresses a problem. */
 const nameOf = ({ Check, Cause }: NamedFinding): string =>
   Cause === undefined ? Check : `${Check}:${Cause}`;
 
@@ -96,14 +97,14 @@ export function registerDoctor(program: Command, parts: DoctorParts): void {
     });
 }
 
-/** Returns at least one finding for each check. A check that cannot be completed is a problem. */
+/** Returns at least one finding for each check. A check that cannot be completed is reported as a problem. */
 export const runChecks = (
   doctorContext: DoctorContext,
   accepted: readonly string[],
 ): Promise<readonly NamedFinding[]> =>
   collectFindings(checksFor(doctorContext), doctorContext, doctorContext.command('doctor'), accepted);
 
-/** Runs each check on `subject`. `doctor` is the command line that repeats them. */
+/** Runs each check on `subject`. `doctor` is the command line that repeats the checks. */
 async function collectFindings<Subject>(
   checks: Readonly<Record<string, (subject: Subject) => Findings | Promise<Findings>>>,
   subject: Subject,

@@ -8,14 +8,14 @@ import { quoteForShell } from '../../terminal/output.ts';
 import { type Check, type DoctorContext, type Finding, passUnless, problem, skipped } from './check.ts';
 
 interface Listener {
-  /** The key of the setting that has `address`. */
+  /** The name of the setting that specifies `address`. */
   readonly setting: string;
   readonly address: ListenAddress;
   /** The DNS name or IP address to which clients connect. */
   readonly name: string;
 }
 
-/** Returns the listeners whose name the settings give. */
+/** Returns the listeners for which the settings specify the name that clients use. */
 function namedListeners({ kind, settings }: DoctorContext): readonly Listener[] {
   const hostOf = (url: string | null) => url && new URL(url).hostname.replace(/^\[|\]$/g, '');
   const candidates = [
@@ -45,11 +45,13 @@ async function checkListener(
   if (families.length === 2) return false;
   const resolved = await lookup(name, { all: true }).catch(() => []);
   if (resolved.length === 0) return skipped(`${name} does not resolve on this machine.`);
-  // Many systems map their own name to a loopback address in /etc/hosts, which hides the name's DNS records.
+  // Skip a name that resolves only to loopback. Many systems map their own name to a loopback address in
+  // /etc/hosts, which hides the name's DNS records.
   if (isIP(name) === 0 && !isLoopback(address.host) && resolved.every((each) => isLoopback(each.address)))
     return skipped(`${name} resolves to a loopback address here, so its address for clients is not known.`);
   if (resolved.some(({ family }) => families.includes(family))) return false;
-  // A local proxy or tunnel forwards the connections, so the listener must not be opened to the network.
+  // A loopback listener with a public name is behind a local proxy or tunnel, so do not advise opening it to
+  // the network.
   if (isLoopback(address.host) && !resolved.every((each) => isLoopback(each.address)))
     return skipped(`The setting ${setting} is a loopback address, so clients of ${name} need a proxy.`);
   const [listening, other] = families.includes(4) ? ['IPv4', 'IPv6'] : ['IPv6', 'IPv4'];

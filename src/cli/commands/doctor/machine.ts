@@ -34,7 +34,7 @@ const NEEDS_KEY_HOST = skipped('The key host is not running.');
 
 const kindOf = ({ kind }: DoctorContext) => machineKinds[assertDefined(kind, 'kind of machine')];
 
-/** Returns the line that repeats `init` on this machine, with more flags. */
+/** Returns the command line that repeats `init` on this machine, with more flags. */
 function initLine({ kind, file, manager }: DoctorContext, flags: string): string {
   const folder = file && manager.length > 0 ? ` --folder ${quoteForShell(dirname(file))}` : '';
   return `lockholm init --as ${kind}${folder} ${flags}`;
@@ -45,7 +45,7 @@ const running: Check = async (doctorContext) => {
   const { title, owner } = kindOf(doctorContext);
   if (!outage?.isRunning) return fault(`The ${title} does not run.`, startLine(doctorContext, 'serve'));
   const { Connections } = await describeMachine(settings.data);
-  // The check `account` says why a tenant's server is not connected.
+  // Only for the operator's hosts. On a tenant's host, the check `account` reports a missing connection.
   return passUnless(
     owner === 'operator' &&
       Connections.length === 0 &&
@@ -72,6 +72,7 @@ const folder: Check = (doctorContext) => {
   );
 };
 
+/** Checks that the host accepts connections only from a narrow list of server addresses. */
 const addresses: Check = ({ settings, file }) => {
   const allowed = settings.servers.allow;
   const edit = `editor ${quoteForShell(file ?? 'lockholm.yaml')}  # list the servers in allow, and restart the service`;
@@ -83,7 +84,9 @@ const addresses: Check = ({ settings, file }) => {
   );
 };
 
-/** Checks the key host's seal. Only a running key host can report whether the programs of its slots work. */
+/**
+ * Checks the key host's seal. Only a running key host can report whether the programs that unseal it work.
+ */
 const seal: Check = async ({ settings, outage, seals: [stored], sealProblem, command }) => {
   if (stored === undefined) return fault(sealProblem ?? '', RESTORE);
   const state = await describeSeal(settings.data).catch(() => stored);
@@ -97,8 +100,8 @@ const seal: Check = async ({ settings, outage, seals: [stored], sealProblem, com
 };
 
 /**
- * Checks the copy of the seal, if it is connected. A restore drill on the server leaves no record on the key
- * host, so a disconnected copy cannot be evaluated.
+ * Checks the recovery folder's copy of the seal, if its disk is connected. A disconnected copy cannot be
+ * evaluated, because a restore drill on the server leaves no record on the key host.
  */
 const sealCopy: Check = (doctorContext) => {
   const { settings, command } = doctorContext;
@@ -111,6 +114,7 @@ const sealCopy: Check = (doctorContext) => {
       );
 };
 
+/** Checks that the key host can write its record of key use. */
 const useRecord: Check = async ({ settings, outage, command }) => {
   if (!outage?.isRunning) return NEEDS_KEY_HOST;
   const { RecordProblem } = await callKeyHost(settings.data, 'DescribeKeyHost');

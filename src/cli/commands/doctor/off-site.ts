@@ -1,6 +1,7 @@
 /**
  * The checks of `lockholm doctor` on an off-site backup machine: the age of the last good pull, and the state
- * of its service. They need no server, and use nothing that the server wrote.
+ * of the service that pulls. A *pull* copies the server's backup to this machine. The checks need no server,
+ * and use nothing that the server wrote.
  */
 import { existsSync } from 'node:fs';
 import { DAY_MS } from '../../../base/clock.ts';
@@ -20,7 +21,9 @@ import { type Finding, type Findings, fault, passUnless, problem, skipped } from
 const MAX_AGE_MS = 2 * DAY_MS;
 const MINUTE_MS = 60_000;
 
-/** Whether `init`, or the operator by the guide of version 0.5.0, has set up the pull on this machine. */
+/**
+ * Whether this machine is set up to pull backups, either by `lockholm init` or by hand, as in version 0.5.0.
+ */
 export const isBackupMachine = (): boolean => existsSync(PULL_CONFIG) || existsSync(PENDING_CONFIG);
 
 function describeAge(milliseconds: number): string {

@@ -24,7 +24,7 @@ import {
   skipped,
 } from './check.ts';
 
-/** Returns the properties of a unit. They are empty without systemd. */
+/** Returns the properties of a systemd unit. The result is empty without systemd. */
 export function showUnit(
   { query, manager }: DoctorContext,
   unit = 'lockholm',
@@ -42,7 +42,10 @@ export function showUnit(
 export const systemctl = ({ manager }: DoctorContext, words: string): string =>
   ['systemctl', ...manager, words].join(' ');
 
-/** Returns the line that starts the service, or else runs `lockholm` with these words. */
+/**
+ * Returns the command line that starts the systemd service. If no service is installed, the line runs
+ * `lockholm` with `words`.
+ */
 export const startLine = (doctorContext: DoctorContext, ...words: readonly string[]): string =>
   showUnit(doctorContext).UnitFileState
     ? systemctl(doctorContext, 'start lockholm')
@@ -51,6 +54,7 @@ export const startLine = (doctorContext: DoctorContext, ...words: readonly strin
 const server: Check = (doctorContext) => {
   const { status, outage, command } = doctorContext;
   if (status !== undefined)
+    // The check `disks` reports low disk space.
     return passUnless(
       ...status.Problems.filter(({ Kind }) => Kind !== 'DiskLow').map(({ Kind, Detail, Advice, Level }) =>
         (Level === 'unready' ? fault : problem)(`${Kind} (${Detail}). ${Advice}`, command('status'), Kind),
@@ -70,8 +74,8 @@ const settings: Check = (doctorContext) => {
     set,
   } = doctorContext;
   const atStart = startProblems.map((text) => fault(text, command('serve', '--check')));
-  // A restart would fail. The suggested command omits the path that the API process reports, because that
-  // process may be compromised.
+  // The running server uses a seal that the settings do not name, so a restart would fail. The suggested
+  // command omits the path that the API process reports, because that process may be compromised.
   if (keyHost === null && status !== undefined && status.Seal.Path !== seal && !existsSync(seal))
     return [
       fault(
@@ -118,15 +122,15 @@ const service: Check = (doctorContext) => {
 };
 
 /**
- * Checks the timer of the weekly checks. While the timer is running `doctor`, its service is not in the
- * failed state, so one failure does not cause the next.
+ * Checks the timer of the weekly checks. The weekly checks run `doctor` too, but their service is not in the
+ * failed state while it runs. So a failed run does not make the next run fail.
  */
 const timer: Check = (doctorContext) => {
   const { file, manager, status } = doctorContext;
   const { ActiveState } = showUnit(doctorContext, `${CHECKS}.timer`);
   if (ActiveState === undefined) return skipped('systemd does not answer.');
   if (file === undefined) return skipped('The server has no configuration file from lockholm init.');
-  // The timer starts with the server.
+  // The timer starts with the server, so it cannot be checked while the server is stopped.
   if (status === undefined) return NEEDS_SERVER;
   const layout = filesBeside(file);
   if (!existsSync(layout.checkTimer))
@@ -172,7 +176,7 @@ const isPrivate = (host: string): boolean =>
 
 const monitoring: Check = ({ settings: { adminListen }, status, set }) => {
   const fix = set('admin-listen=127.0.0.1:9466');
-  // A running server may have got its listener from the command line.
+  // Prefer the running server's status, because its listener may have been given on the command line.
   if (status === undefined ? adminListen === null : status.AdminEndpoint === undefined)
     return problem('No metrics are served, so no alert can fire.', fix);
   const open = [adminListen?.host, status?.Access?.AdminHost].find((host) => host && !isPrivate(host));

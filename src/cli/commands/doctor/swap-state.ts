@@ -2,8 +2,8 @@
  * Reads from the Linux kernel whether a process can be swapped to an unencrypted device. Sources:
  * proc_swaps(5), cgroups(7), and the kernel's documentation of cgroup v2, device mapper and zram.
  *
- * Each function takes `root`, the folder that contains `proc` and `sys`. None reads `/dev`, which the unit of
- * the weekly checks hides.
+ * Each function takes `root`, the folder that contains `proc` and `sys`. No function reads `/dev`, which is
+ * hidden when `doctor` runs as a systemd service.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -39,16 +39,22 @@ function findDevice(root: string, path: string): string | undefined {
   return name && join(folder, name);
 }
 
-/** Returns the sysfs folder of the block device under a swap file. A container cannot see its host's file. */
+/**
+ * Returns the sysfs folder of the block device under a swap file. Returns undefined if the file is not
+ * visible, as in a container.
+ */
 function findDeviceOfFile(root: string, path: string): string | undefined {
   const mount = existsSync(path) ? mountOf(path) : undefined;
   if (mount === undefined) return undefined;
   const byNumber = join(root, 'sys/dev/block', mount.device);
-  // Btrfs reports a device number that belongs to no block device.
+  // Fall back to the device's name, because Btrfs reports a device number that belongs to no block device.
   return existsSync(byNumber) ? byNumber : findDevice(root, mount.source);
 }
 
-/** cryptsetup also uses the prefix CRYPT- for dm-integrity and dm-verity, which do not encrypt. */
+/**
+ * Matches the UUID of an encrypted device. The prefix CRYPT- alone is not enough, because cryptsetup also
+ * uses it for dm-integrity and dm-verity, which do not encrypt.
+ */
 const ENCRYPTED_UUID = /^CRYPT-(?:LUKS[12]|PLAIN)-/;
 
 /** Whether everything that is written to a block device is encrypted, or stays in memory. */
@@ -61,6 +67,7 @@ function isProtected(device: string): boolean {
 }
 
 /**
+ * Whether a process may use swap:
  * - `disabled`: the cgroup of the process, or one above it, allows no swap.
  * - `still-swapped`: that limit is set, but memory from before the limit is still in swap.
  * - `allowed`: no cgroup has that limit.
@@ -74,7 +81,7 @@ export function readSwapLimit(root: string, pid: number): SwapLimit {
   const names = cgroup?.split('/').filter((name) => name !== '');
   // The path begins with `..` if the process is outside this cgroup namespace.
   if (names === undefined || names.includes('..')) return 'unsupported';
-  // The top folder counts too, because in a container it is the container's own cgroup.
+  // Include the top folder, because in a container it is the container's own cgroup.
   const innermostFirst = Array.from({ length: names.length + 1 }, (_, up) =>
     join(root, 'sys/fs/cgroup', ...names.slice(0, names.length - up)),
   );

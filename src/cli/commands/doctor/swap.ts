@@ -26,7 +26,8 @@ export async function checkSwap(doctorContext: DoctorContext, root = '/'): Promi
   if (doctorContext.status === undefined && !doctorContext.outage?.isRunning)
     return needsLimit ? setLimit : skipped(`This machine has ${swap}. Run doctor again while Lockholm runs.`);
 
-  // A sealed server, and a host on 0.5.0, do not report their process.
+  // Fall back to systemd's process ID, because a sealed server and a host on version 0.5.0 do not report
+  // their own.
   const pid = (await findReportedPid(doctorContext)) ?? Number(unit.MainPID ?? 0);
   const limit = pid === 0 ? undefined : readSwapLimit(root, pid);
   if (limit === 'disabled') return PASSED;

@@ -1,4 +1,7 @@
-/** The checks of `lockholm doctor` that differ on a server whose seal is on a key host. */
+/**
+ * The checks of `lockholm doctor` that differ on a server whose seal is on a key host. The *recovery folder*
+ * holds the copies that a restore needs besides the backup.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { assertDefined } from '../../../base/ids.ts';
@@ -8,6 +11,10 @@ import { SEAL_COPY } from '../../setup/recovery-folder.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import { type Check, fault, passUnless, problem, skipped } from './check.ts';
 
+/**
+ * Checks that the key host is reachable and is another machine, that the root key was rotated after the move,
+ * and that the pre-shared key is not on the same disk as the data.
+ */
 const sealOfServer: Check = async ({ settings, seals, sealProblem, command, set }) => {
   const { keyHost, keyHostKey } = settings;
   const { host } = assertDefined(keyHost ?? undefined, 'key host');

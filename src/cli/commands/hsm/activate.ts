@@ -42,7 +42,7 @@ const defineCommand = (cluster: Command) =>
         'write the unlock code to this new file, instead of printing it',
         parsePath,
       )
-      // Scripts for cloudhsm-cli give the password this way, and parse JSON.
+      // Scripts for AWS's cloudhsm-cli pass `--password` and parse JSON, so this flag implies `--json`.
       .addOption(passwordOption('passwordFile').implies({ json: true }))
       .option(
         '--unattended',
@@ -81,7 +81,8 @@ async function activate(options: Options): Promise<Answer> {
     });
   if (unlockCodeFile === undefined) {
     const { unlockCode, mode, clusterKey } = await run();
-    // cloudhsm-cli has no unlock code, so its scripts may discard the output.
+    // Warn callers of `--password`: their scripts were written for cloudhsm-cli, which has no unlock code, so
+    // they may discard the output.
     if (options.password !== undefined)
       printNotice('The output has the unlock code, which no HSM shows again. Keep it.');
     return answer(user, mode, { 'unlock-code': unlockCode, 'cluster-key': clusterKey });
@@ -103,6 +104,7 @@ interface Activation {
   readonly unlockCode: string;
   readonly mode: Mode;
   readonly clusterId: string;
+  /** The fingerprint of the key that certifies the cluster's HSMs. Clients pin it. */
   readonly clusterKey: string;
 }
 

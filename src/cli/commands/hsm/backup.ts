@@ -26,7 +26,7 @@ type Options = OptionsOf<typeof defineCommand>;
 
 /**
  * Registers the command, which calls the server instead of an HSM. The server stores the backups, but cannot
- * decrypt those of clusters in manual unlock mode.
+ * decrypt the backups of clusters in manual unlock mode.
  */
 export function registerBackup(hsm: Command): void {
   setAnswerAction(defineCommand(hsm), backUp);

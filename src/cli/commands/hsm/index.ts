@@ -1,6 +1,6 @@
 /**
- * `lockholm hsm`: a tenant's commands for its HSMs, over TLS that terminates inside the HSM. They are named
- * as in cloudhsm-cli.
+ * `lockholm hsm`: a tenant's commands for its HSMs, over TLS that terminates inside the HSM. The commands
+ * have the same names as in AWS's cloudhsm-cli.
  */
 import type { Command } from 'commander';
 import { applyCloudHsmVariables } from '../../hsm-client/cloudhsm-variables.ts';

@@ -33,21 +33,23 @@ export function registerInfo(hsm: Command): void {
   setAnswerAction(addHsmOptions(command), (selection) => info(selection));
 }
 
+/** What the command has found out about one HSM. */
 interface Found {
   readonly hsmId: string;
   readonly clusterId: string;
   readonly address: string;
   readonly state: string;
   readonly mode: string;
-  /** SHA-256 of its public key, hexadecimal. */
+  /** The SHA-256 of the HSM's public key, in hexadecimal. */
   readonly identity: string;
   /** The fingerprint of the key that issued the HSM's certificate. Absent unless that was verified. */
   readonly clusterKey?: string | undefined;
   /**
-   * When the certificate of the cluster or of its CA expires, in ms since the epoch; absent if it showed
-   * none.
+   * When the certificate of the cluster or of its CA expires, in ms since the epoch. It is absent if the HSM
+   * presented no certificate.
    */
   readonly expires?: number | undefined;
+  /** Whether the HSM was authenticated with the certificate of the cluster's CA (the trust anchor). */
   readonly proven: boolean;
   readonly reason: string;
 }
@@ -120,8 +122,8 @@ const unreachable = (address: string, { message: reason }: HsmError): Found => (
 async function unproven({ address }: Target, selection: Selection, why: HsmError): Promise<Found> {
   const where = addressText(address);
   try {
-    // Verify an expired HSM's chain anyway, because a renewal needs the cluster key from it. Only `info` is
-    // sent.
+    // Verify an expired HSM's certificate chain anyway, because a renewal needs the cluster key from that
+    // chain. Only the harmless call `info` is sent on this connection.
     const trust =
       why.detail?.kind === 'expired'
         ? { anchor: await readAnchor(selection.trustAnchor), allowLocked: true, allowExpired: true }

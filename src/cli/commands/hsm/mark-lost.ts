@@ -81,7 +81,7 @@ export const clientFor = (
 export const machineText = ({ MachineId, Address }: model.HsmMachine): string =>
   `This marks the machine ${MachineId} at ${Address} as lost. If it returns it is refused, and its files are not erased.\n${UNKNOWN}`;
 
-/** Marks a machine and its HSMs as lost. It is safe to repeat. */
+/** Marks a machine and its HSMs as lost, after the user has confirmed it. It is safe to repeat. */
 export async function markLostConfirmed(
   api: ApiClient,
   machine: model.HsmMachine,

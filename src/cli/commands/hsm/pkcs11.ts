@@ -1,7 +1,7 @@
 /**
  * `lockholm hsm pkcs11`: runs the PKCS#11 bridge (../../pkcs11-bridge/), through which applications use an
- * HSM cluster as a token. The bridge listens on a Unix socket, on a socket from systemd, or on standard
- * input.
+ * HSM cluster as a PKCS#11 token. The bridge listens on a Unix socket, on a socket from systemd, or on
+ * standard input.
  */
 
 import { once } from 'node:events';
@@ -21,7 +21,7 @@ import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
 
-/** The most concurrent applications. Each needs a login, and an HSM allows 900. */
+/** The maximum number of concurrent applications. Each needs a login, and an HSM allows 900 logins. */
 const MAX_APPLICATIONS = 900;
 const LOG_RATE = { burst: 100, perSecond: 1 };
 const RETRY_MS = 1000;
@@ -58,7 +58,8 @@ export function registerPkcs11(hsm: Command): void {
         '--socket-owner and --socket-group need --socket, because the default folder is private.',
         EXIT_USAGE,
       );
-    // A bridge on standard input belongs to one application, which should get an error rather than hang.
+    // With `--stdio`, do not wait for the HSMs. The bridge then serves one application, which should get an
+    // error rather than hang.
     const cluster = await (options.stdio ? openCluster(options) : waitForCluster(options));
     if (options.stdio) await serveApplication(cluster, process.stdin, process.stdout);
     else await serveSocket(cluster, options);
@@ -84,15 +85,15 @@ async function waitForCluster(given: Selection): Promise<BridgedCluster> {
   }
 }
 
-/** Whether the addresses must come from a server that has not started yet. */
+/** Whether the HSMs' addresses must be fetched from the local server, and that server is not running. */
 const isServerDown = async ({ hsm, clusterId, data }: Selection): Promise<boolean> =>
   hsm === undefined &&
   clusterId !== undefined &&
   (await callOperatorIfRunning(data, 'ListHsmClusters', {})) === undefined;
 
 /**
- * Connects to the cluster, and rejects with a Failure unless an HSM is usable now. That HSM's cluster id is
- * then required of all others.
+ * Connects to the cluster, and rejects with a Failure unless an HSM is usable now. From then on, every HSM
+ * must have the same cluster ID as that first HSM.
  */
 async function openCluster(given: Selection): Promise<BridgedCluster> {
   const id = await withAnyHsm(given, async ({ connection }) => connection.peer.clusterId);
@@ -142,7 +143,8 @@ async function createSocket(
 ): Promise<void> {
   const path = await chooseSocketPath(id, options.socket);
   await listenPrivately(server, path, { owner: options.socketOwner, group: options.socketGroup });
-  // Drop early clients. Until now, the socket was accessible to this process's group.
+  // Disconnect the clients that connected before the socket's group was set. Until then, the socket was
+  // accessible to this process's group.
   if (options.socketGroup !== undefined) for (const client of clients) client.destroy();
   const address = `unix:path=${path.split('/').map(encodeURIComponent).join('/')}`;
   const [module] = globSync(MODULE_FOLDERS.map((folder) => `${folder}/${MODULE}`));

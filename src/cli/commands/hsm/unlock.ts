@@ -87,6 +87,7 @@ async function unlockOne({ connection, where }: ConnectedHsm, code: string): Pro
   const { hsmId, state } = await connection.call('info', {});
   if (hsmStates[state] === 'active') return { 'hsm-id': hsmId, 'was-locked': false };
   try {
+    // `seen` is the newest version of the HSM's state that this client has seen, which reveals a rollback.
     await unlock(connection, code, {
       seen: await lastSeenGeneration(connection.peer.hsmId),
     });

@@ -60,7 +60,7 @@ async function targetNamed(options: Options, hsmId: string): Promise<Target> {
   throw new Failure(`None of the selected HSMs is ${hsmId}: nothing was done.`, EXIT_USAGE);
 }
 
-/** Logs in to one HSM, erases its keys and users, and returns its id and its cluster's. */
+/** Logs in to one HSM, erases its keys and users, and returns the IDs of the HSM and its cluster. */
 export async function zeroizeOne(
   target: Target,
   options: LoginOptions,

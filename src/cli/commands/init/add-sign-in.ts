@@ -1,6 +1,9 @@
 /**
  * Implements `lockholm init --sign-in` for a server that is already running. It creates the first role for
  * single sign-on (SSO), and adds the SSO settings. The server needs a restart only if a proxy is added too.
+ *
+ * `Answers` are the values of the flags and prompts of `init`, and `Layout` has the paths of the
+ * installation.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -40,6 +43,7 @@ import { terminal } from '../../terminal/prompt.ts';
 import { checkIssuer } from './issuer-check.ts';
 import { isRunning } from './start-service.ts';
 
+/** The flags that may be given when SSO is added. */
 const KEYS = ['folder', 'profile', 'account', ...[...signInRows, ...signInQuestions].map(({ key }) => key)];
 
 /** Returns whether the answers only add SSO to a server that is already set up. */
@@ -47,8 +51,8 @@ export async function addsSignIn(layout: Layout, given: Answers): Promise<boolea
   const isOnlySignIn = 'sign-in' in given && Object.keys(given).every((key) => KEYS.includes(key));
   if (!isOnlySignIn || !existsSync(layout.settings)) return false;
   const { signIn, data } = writtenSettings(layout);
-  // If SSO is configured but the setup is incomplete, these flags repeat an interrupted first run, which
-  // prompted for its other answers.
+  // If SSO is configured but the server was never fully set up, these flags continue an interrupted first
+  // `init`, which had prompted for its other answers.
   return signIn === null || existsSync(layout.unit) || isRunning(data);
 }
 
@@ -123,7 +127,7 @@ async function reachIssuer(settings: Settings): Promise<{ ca: string | undefined
   }
 }
 
-/** Reloads the settings. Returns false if some of them wait for the approval of custodians. */
+/** Reloads the settings. Returns false if some of them wait for multi-party approval. */
 async function reload({ data }: Settings): Promise<boolean> {
   try {
     await callOperator(data, 'ReloadSettings', {});
@@ -144,8 +148,8 @@ async function openAsAdministrator(settings: Settings, profile: string | undefin
 }
 
 /**
- * Writes the configuration file, and updates its copy in the recovery folder if that copy was up to date.
- * Returns whether the copy was updated.
+ * Writes the configuration file, and updates its copy in the recovery folder (the files that a restore needs)
+ * if that copy was up to date. Returns whether the copy was updated.
  */
 async function writeWithCopy(file: DeclarationsFile, { recoveryFolder }: Settings): Promise<boolean> {
   const copy = recoveryFolder === null ? undefined : join(recoveryFolder, SETTINGS_COPY);

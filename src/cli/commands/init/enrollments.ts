@@ -25,7 +25,7 @@ export interface Codes {
 export interface Admission {
   readonly code: MachineCode;
   readonly keyFile: string;
-  /** The host's previous entry in the setting `machines`, if it had one. */
+  /** The host's previous entry in the setting `machines`, if there was one. */
   readonly replaced: HostEntry | undefined;
 }
 
@@ -41,7 +41,7 @@ export async function givenCodes(text: string | undefined, keyFile: string | und
 
 /**
  * Returns the entries of the setting `machines` with the new hosts added, and the enrollment of each new
- * host. It uses up no code.
+ * host. It does not use up the one-time codes.
  */
 export function planAdmissions({ codes, keyFile }: Codes, layout: Layout, known: readonly HostEntry[] = []) {
   let entries = known;
@@ -53,7 +53,7 @@ export function planAdmissions({ codes, keyFile }: Codes, layout: Layout, known:
   return { entries, admissions };
 }
 
-/** Whether one of the codes fetches the key of a key host. */
+/** Whether one of the codes enrolls a key host. */
 export const admitsKeyHost = (admissions: readonly Admission[]): boolean =>
   admissions.some(({ code }) => code.kind === 'key-host');
 

@@ -1,7 +1,10 @@
 /**
- * Defines the options of `lockholm init`, and selects what it does: set up a new server, add a cluster node,
- * add SSO, set up a key, HSM or volume host, or restore a lost or compromised machine. The work is done in
- * this directory, whose README has an overview.
+ * Defines the options of `lockholm init`, and selects what it does: set up a new server, add a
+ * high-availability node, add SSO, set up a key, HSM or volume host, or restore a lost or compromised
+ * machine. The work is done in this directory, whose README has an overview.
+ *
+ * `Answers` are the values of the command's flags and prompts. A *recovery folder* holds what a restore needs
+ * besides the backup, such as the seal and the configuration file.
  */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -155,12 +158,13 @@ export function registerInit(program: Command): void {
   });
 }
 
+/** Returns the kind of host that a recovery folder belongs to, or undefined if it belongs to a server. */
 function kindOfRecoveryFolder(folder: string): KindName | undefined {
   const copy = findSettingsCopy(folder);
   return kindOfFile(copy && join(folder, copy));
 }
 
-/** Version 0.4.0 called `--server` `--key-host-allow`. */
+/** Renames `--key-host-allow`, from version 0.4.0, to its current name `--server`. */
 const withoutFormerNames = ({ 'key-host-allow': server, ...others }: Answers): Answers =>
   server === undefined ? others : { server, ...others };
 
@@ -168,6 +172,7 @@ const withoutFormerNames = ({ 'key-host-allow': server, ...others }: Answers): A
 function refuseOtherOptions(options: MachineOptions, kind: KindName | undefined): void {
   for (const other of kindNames)
     for (const name of lifeCycles[other].options) {
+      // A server's restore also takes `--from` and `--yes`.
       if (['from', 'yes'].includes(name) && kind === undefined && options.restore !== undefined) continue;
       if (options[name] === undefined || (kind && lifeCycles[kind].options.includes(name))) continue;
       throw refusal(
@@ -184,8 +189,8 @@ function refuseArguments([first]: readonly string[]): void {
 }
 
 /**
- * Returns the steps that enroll the hosts. A key host that is enrolled with a code is checked here, because
- * it cannot be reached before the code is used.
+ * Returns the steps that enroll the hosts. The last step checks a newly enrolled key host, which cannot be
+ * reached until its one-time code has been exchanged for the pre-shared key.
  */
 function keySteps(site: Site, admissions: readonly Admission[]): readonly Step[] {
   const finish = async (): Promise<void> => {
@@ -254,8 +259,8 @@ function withDetected(answers: Answers, layout: Layout): Answers {
 }
 
 /**
- * Installs the weekly checks on a server that version 0.4.0 set up without them. In a high-availability
- * cluster, a node that has run a restore drill is treated as the first node.
+ * Installs the timer for the weekly `doctor` and `audit verify` on a server that version 0.4.0 set up without
+ * them. In a high-availability cluster, a node that has run a restore drill is treated as the first node.
  */
 async function addRoutineChecks(layout: Layout, isDryRun: boolean): Promise<void> {
   const settings = writtenSettings(layout);

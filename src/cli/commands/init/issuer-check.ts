@@ -12,15 +12,18 @@ import type { Settings } from '../../../server/settings/settings.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { ask, type Terminal } from '../../terminal/prompt.ts';
 
-/** The server's size limit applies, but not its timeouts, because a command can wait longer. */
+/**
+ * The limits for the provider's response. The server's size limit applies, but its timeouts do not, because a
+ * command can wait longer.
+ */
 const LIMITS = { maxBytes: ISSUER_LIMITS.maxBytes };
 
 const refusal = (text: string, cause?: unknown) =>
   new Failure(`${text}\nNothing was changed.`, EXIT_USAGE, cause);
 
 /**
- * Checks that the provider answers, and that its issuer matches the setting. Rejects with Failure otherwise,
- * whose cause is the ConnectionError if there is one.
+ * Checks that the provider answers, and that its issuer matches the setting. Otherwise it rejects with a
+ * Failure, whose cause is the ConnectionError if the connection failed.
  *
  * If only the system trust store has the provider's CA, it offers that CA as `sign-in-ca`. It then returns
  * the value of that setting, which the caller MUST apply. Otherwise it returns undefined.
@@ -56,7 +59,7 @@ async function requireIssuer(response: Response, issuer: string): Promise<void> 
     throw refusal(
       `${discoveryUrlOf(issuer)} describes no identity provider: give --sign-in the issuer URL that yours shows.`,
     );
-  // The issuer in a token must match the setting exactly (OpenID Connect Discovery 1.0, section 4.3).
+  // The issuer in an ID token must match the setting exactly (OpenID Connect Discovery 1.0, section 4.3).
   if (named !== issuer)
     throw refusal(
       printable(`The provider at ${issuer} calls itself ${named}: if that is yours, give it to --sign-in.`),
@@ -66,8 +69,8 @@ async function requireIssuer(response: Response, issuer: string): Promise<void> 
 /**
  * Returns the CA of the system trust store with which the provider's certificate verifies, if there is one.
  *
- * The provider can append any certificate to its chain. So the candidates come from the store alone, and a
- * candidate must have signed a certificate of the chain.
+ * The provider can append any certificate to its chain. So the candidates come from the trust store alone,
+ * and a candidate must have signed a certificate of the chain.
  */
 async function findSystemCa(settings: Settings, issuer: string): Promise<X509Certificate | undefined> {
   const chain: X509Certificate[] = [];
@@ -86,7 +89,7 @@ async function findSystemCa(settings: Settings, issuer: string): Promise<X509Cer
   const isRoot = (ca: X509Certificate) => ca.subject === ca.issuer && ca.validToDate.getTime() > Date.now();
   const signerOf = (each: X509Certificate) =>
     store.filter((ca) => each.checkIssued(ca) && each.verify(ca.publicKey));
-  // The store may have an intermediate CA that the provider does not send.
+  // Look two levels up, because the trust store may have an intermediate CA that the provider does not send.
   const signers = chain.flatMap(signerOf);
   return [...signers, ...signers.flatMap(signerOf)].find(isRoot);
 }

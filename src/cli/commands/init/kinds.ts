@@ -43,8 +43,8 @@ const settingsStep = (plan: HostPlan): Step => ['settings', plan.layout.settings
 const startOnce = (plan: HostPlan): Promise<void> => whileServing(plan, async () => undefined);
 
 /**
- * Returns the setup of a host that servers enroll with a one-time code. `words` is the command that takes the
- * code on the server.
+ * Returns the setup of a host that servers enroll with a one-time code. `words` is the `lockholm` command
+ * that the operator runs with the code on the server.
  */
 function withCodes(plan: HostPlan, words = ADD_MACHINE): SetUp {
   const { name, settings, answers } = plan;
@@ -70,9 +70,9 @@ function withCodes(plan: HostPlan, words = ADD_MACHINE): SetUp {
 }
 
 /**
- * Returns the setup of an HSM host. A new host sends its backups to the server. A host that has had HSMs
- * keeps its backup target unless `--backup-to-server` is given, so that no key enters a backup without
- * consent.
+ * Returns the setup of an HSM host. A new host sends its backups to the server. A host that has already run
+ * HSMs keeps its current backup destination unless `--backup-to-server` is given, so that no key enters a
+ * backup without consent.
  */
 async function prepareHsmHost(plan: HostPlan, { backupToServer }: MachineOptions): Promise<SetUp> {
   const { data } = plan.settings;

@@ -9,7 +9,10 @@ import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { addBackupOptions } from '../machine/tenant/options.ts';
 
-/** Adds the flags that apply to a single run. Unlike answers, they are never read from a file or stored. */
+/**
+ * Adds the flags that apply to a single run. Unlike the other flags of `init` (its answers), these are never
+ * read from a file or stored.
+ */
 export const addMachineOptions = optionGroup((command) =>
   addBackupOptions(
     command
@@ -27,7 +30,7 @@ export type MachineOptions = OptionsOf<typeof addMachineOptions>;
 
 /** The work of one run of `init` on a host. Every step can be repeated. */
 export interface SetUp {
-  /** The address on which the host will listen, if its settings have none. */
+  /** The address on which the host will listen, if its settings do not specify an address. */
   readonly listen?: ListenAddress;
   /**
    * The steps that write the configuration file and fill the data folder, before the systemd unit is written.
@@ -43,6 +46,7 @@ export interface SetUp {
   readonly notes: readonly string[];
 }
 
+/** What `init` needs to set up one kind of host. */
 export interface LifeCycle {
   /** The options that this kind takes, besides `--restore` and `--dry-run`. */
   readonly options: readonly (keyof MachineOptions)[];

@@ -3,9 +3,9 @@
  * replaces a lost one: docs/deployment/hosts.md. A host uses the same user, paths and systemd unit name as a
  * server, so that commands find it without flags.
  *
- * The recovery folder gets a copy of the configuration file, and of the seal if the kind of host requires
- * that. It never gets the pre-shared key, because restoring that key could give access back to an attacker
- * whose access was revoked.
+ * The recovery folder, from which a lost host is restored, gets a copy of the configuration file, and of the
+ * seal if the kind of host requires that. It never gets the pre-shared key, because restoring that key could
+ * give access back to an attacker whose access was revoked.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -77,8 +77,8 @@ export async function setUpMachine(name: KindName, given: Answers, options: Mach
 }
 
 /**
- * Returns the plan for a host. The answers of an earlier run, or of the lost host, serve as defaults. Throws
- * Failure.
+ * Returns the plan for a host. The answers (the values of flags) from an earlier run, or from the lost host,
+ * serve as defaults. Throws Failure.
  */
 function planFor(name: KindName, given: Answers, restore: string | undefined): HostPlan {
   const kind = machineKinds[name];
@@ -111,9 +111,9 @@ function earlierAnswers(name: KindName, layout: Layout, copy: string | undefined
   if (copy !== undefined) requireTrusted(config);
   const answers = answersInFile(config, kind);
   if (isOwn || kind.owner !== 'tenant') return answers;
-  // A tenant's new host may have another home folder, so the paths are dropped. The zones select the host
-  // that is replaced, so the user must give them: the recovery folder may have only another host's
-  // configuration.
+  // Drop the paths, because a tenant's new host may have another home folder. Drop the Availability Zones
+  // too, so that the user must give them. They select the host to replace, and the recovery folder may
+  // contain only another host's configuration.
   const { data: _data, seal: _seal, zones: _zones, ...others } = answers;
   return others;
 }
@@ -127,9 +127,10 @@ const neededFiles = (plan: HostPlan): readonly string[] => [
   ...(plan.kind.seal === 'none' ? [] : [plan.settings.seal]),
 ];
 
-/** Throws Failure if the plan would fail halfway, or replace anything. */
+/** Throws Failure if the plan would fail halfway, or would overwrite anything. */
 function checkMachine(plan: HostPlan, isRestore: boolean): void {
   const { kind, layout, settings } = plan;
+  // Whether the data folder already belongs to a host of this kind.
   const isAdopted = isFolderOf(kind, settings.data);
   if (!isRestore && !existsSync(layout.settings)) {
     if (isAdopted && kind.seal !== 'none' && !existsSync(settings.seal))
@@ -149,7 +150,7 @@ function firstSteps(plan: HostPlan, { beforeService }: SetUp, isRestore: boolean
   const save = async (): Promise<void> => {
     if (kind.seal === 'with-copy' && !isRestore) return saveCopies(plan);
     if (!existsSync(copy)) await ensureFile(copy, await readFile(layout.settings), PRIVATE);
-    // A tenant's folder is shared with its other machines and its key stores.
+    // Write no README into a tenant's recovery folder, which its other machines and its key stores share.
     if (kind.owner === 'operator' && !isRestore) await saveReadme(plan);
   };
   return [
@@ -157,7 +158,7 @@ function firstSteps(plan: HostPlan, { beforeService }: SetUp, isRestore: boolean
     ...(layout.isSystem && isFolderOf(kind, settings.data) ? [adopt] : []),
     ...beforeService,
     ['recovery', recovery, save],
-    // A machine that has lost only a disk keeps its unit.
+    // Keep an existing systemd unit, as on a machine that has lost only a disk.
     ...serviceSteps(plan).filter(([, where]) => where !== layout.unit || !existsSync(where)),
   ];
 }

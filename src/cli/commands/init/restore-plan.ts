@@ -1,7 +1,8 @@
 /**
- * Plans `lockholm init --restore` for a server. `draftRestore` only reads the recovery folder and the flags,
- * so that the operator can review an untrusted folder. `planRestore` then inspects this machine, its database
- * and its buckets. Nothing in this file changes them.
+ * Plans `lockholm init --restore` for a server. The restore starts from the *recovery folder*, which has
+ * copies of the seal, the configuration file and the files that it names. `draftRestore` only reads the
+ * recovery folder and the flags, so that the operator can review an untrusted folder. `planRestore` then
+ * inspects this machine, its database and its buckets. Neither function changes anything.
  */
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -42,9 +43,12 @@ export interface RestoreDraft extends Site {
   readonly recovery: string;
   /** The file from which the settings were read. */
   readonly config: string;
-  /** The copy of a repository that is restored. If it is set, `backup` is the place of a new repository. */
+  /**
+   * The off-site copy to restore (`--from`). If it is set, the setting `backup` names a new repository for
+   * the restored server.
+   */
   readonly copy: string | undefined;
-  /** The settings that must be changed in the configuration file, by key. */
+  /** The settings that must be changed in the configuration file, by their names in that file. */
   readonly changes: Readonly<Record<string, string>>;
   /**
    * The hosts to enroll before the restore. Their new pre-shared keys are used instead of the copies in the
@@ -63,8 +67,10 @@ export interface RestoreDraft extends Site {
 export interface RestorePlan extends RestoreDraft {
   readonly backup: string;
   /**
-   * The state of the data. With `backup`, it must be restored. With `restored`, an earlier run has restored
-   * it. With `survived`, a server has already run on it.
+   * The state of the server's data:
+   * - `backup`: it must be restored from the backup.
+   * - `restored`: an earlier run has restored it.
+   * - `survived`: a server has already run on it, so it is kept.
    */
   readonly source: 'backup' | 'restored' | 'survived';
 }
@@ -89,7 +95,7 @@ export function draftRestore(
       `${recovery} has no ${SETTINGS_COPY}: name the recovery folder that lockholm init wrote. For a tenant’s secrets without it, add --as tenant-hsm-host.`,
     );
   const changes: Record<string, string> = { 'recovery-folder': recovery };
-  // The replacement may be in another network than the lost machine.
+  // Use this environment's proxies, because the new machine may be in another network than the lost machine.
   const answers = config === layout.settings ? given : withEnvironmentProxies(given);
   if (config === layout.settings)
     requirePrivateFile(config, [given['https-proxy'] ?? null, given['http-proxy'] ?? null]);
@@ -102,12 +108,13 @@ export function draftRestore(
     changes.machines = JSON.stringify(entries);
     settings = load();
   }
-  // A restored folder gets its name by a rename, which cannot replace a mount point.
+  // Restore into a subfolder of a mount point. The restore ends by renaming its folder, and a rename cannot
+  // replace a mount point.
   if (isMountPoint(settings.data) && namesIn(settings.data).every(isOfNestedRestore)) {
     changes.data = join(settings.data, 'data');
     settings = load();
   }
-  // If `init` chose the folder for on-demand backups and it is gone, choose one beside the current
+  // If `init` chose the folder for on-demand backups and it is gone, choose a new folder beside the current
   // repository.
   const chosen = findChosenSnapshotFolder(loadWithChanges(config, dirname(layout.settings), {}));
   if (chosen !== undefined && chosen === settings.onDemandBackups && !existsSync(chosen)) {
@@ -145,6 +152,7 @@ export async function planRestore(draft: RestoreDraft, isContinued = false): Pro
   return { ...draft, backup, source };
 }
 
+/** Whether a file in a mount point was left by an earlier restore into its subfolder `data`. */
 const isOfNestedRestore = (name: string): boolean => name === 'data' || name.startsWith('.data.');
 
 function loadWithChanges(config: string, configFolder: string, changes: RestoreDraft['changes']): Settings {
@@ -152,6 +160,10 @@ function loadWithChanges(config: string, configFolder: string, changes: RestoreD
   return asUsageError(() => loadSettings({ flags: { ...flags, config }, env: {}, cwd: '/', configFolder }));
 }
 
+/**
+ * Returns the settings with each missing file replaced by its copy in the recovery folder. Throws Failure if
+ * a copy is missing too.
+ */
 function withCopies(settings: Settings, recovery: string, missing: readonly NamedFile[]): Settings {
   const seal: NamedFile = { copy: SEAL_COPY, path: settings.seal, setting: 'seal' };
   const files = [...(settings.keyHost !== null || existsSync(settings.seal) ? [] : [seal]), ...missing];
@@ -163,8 +175,8 @@ function withCopies(settings: Settings, recovery: string, missing: readonly Name
 }
 
 /**
- * Returns the settings without these files. They need no access check, because the restore writes them and
- * sets their owner.
+ * Returns the settings without the given files, so that the check of file access skips them. The restore
+ * writes those files and sets their owner.
  */
 const withoutFiles = (settings: Settings, files: readonly NamedFile[]): Settings => ({
   ...settings,

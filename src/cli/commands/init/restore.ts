@@ -1,6 +1,7 @@
 /**
  * Implements `lockholm init --restore`, which sets up the replacement of a lost server from its recovery
- * folder and its backup: docs/operations/disaster-recovery.md.
+ * folder and its backup: docs/operations/disaster-recovery.md. The *recovery folder* has copies of the seal,
+ * the configuration file and the files that it names.
  *
  * The data is restored first, which proves that the seal matches the backup. The data folder gets its final
  * name only when it is complete, so bad input leaves nothing behind. Each later step can be repeated. The
@@ -57,25 +58,29 @@ import { draftRestore, planRestore, type RestorePlan } from './restore-plan.ts';
 
 export interface RestoreOptions {
   readonly isDryRun: boolean;
-  /** Milliseconds since the epoch. Default: the newest recovery point. */
+  /**
+   * The time to restore to, in milliseconds since the epoch. By default, the newest recovery point is
+   * restored.
+   */
   readonly at: number | undefined;
   /** The path of an off-site backup. It is restored instead of the server's repository, and is only read. */
   readonly copy: string | undefined;
+  /** The one-time codes of `--machine`, which enroll hosts. */
   readonly codes: Codes;
   readonly findShares: FindShares;
   /** The files that `findShares` reads. */
   readonly shareFiles: readonly string[];
 }
 
-/** Checks a seal against the backup. Both methods reject if the seal does not open the recovery point. */
+/** Checks a seal against the backup. Both methods reject if the seal cannot decrypt the recovery point. */
 export interface SealCheck {
-  /** Returns the repository in a bucket, or in a copy of a bucket, which only the right seal decrypts. */
+  /** Opens an encrypted repository: a bucket, or a copy of a bucket. Only the right seal can decrypt it. */
   openEncrypted(store: ObjectStore): Promise<Repository>;
-  /** Checks the recovery point of a repository in a folder. */
+  /** Checks the seal against a recovery point of a repository in a folder. */
   checkPoint(point: SealedRecoveryPoint): Promise<void>;
 }
 
-/** Returns the check of the seal, or of the key host, that the settings name. */
+/** Returns a SealCheck for the seal or the key host that the settings name. */
 export const checkOfSeal = (settings: Settings, findShares: FindShares): SealCheck => ({
   openEncrypted: async (store) =>
     bucketRepository(store, new RepositoryCipher(await fetchBackupKey(settings, findShares))),
@@ -83,8 +88,8 @@ export const checkOfSeal = (settings: Settings, findShares: FindShares): SealChe
 });
 
 /**
- * Restores a server, and prints the next steps. Rejects with an error for the operator. Invalid input changes
- * nothing, but may use up the codes of `--machine`.
+ * Restores a server, and prints the next steps. If it rejects, the error's message is meant for the operator.
+ * Invalid input changes nothing, but may use up the codes of `--machine`.
  */
 export async function restoreServer(
   recovery: string,
@@ -105,7 +110,8 @@ export async function restoreServer(
   const earlier = await readPendingRestore(settings.data);
   if (source !== 'backup' && options.at !== undefined && !isRestoredTo(earlier, options.at))
     throw new Failure(`${place} has data, so --at cannot apply. Nothing was changed.`, EXIT_USAGE);
-  // The earlier run may have restored a repository that an attacker controlled, or another off-site backup.
+  // Refuse data that an earlier run restored from another source. That source may have been a repository that
+  // an attacker controlled.
   if (earlier !== undefined && plan.copy !== undefined && earlier.path !== plan.copy)
     throw new Failure(`${place} has data, so --from cannot apply. Nothing was changed.`, EXIT_USAGE);
   if (earlier !== undefined)
@@ -113,7 +119,8 @@ export async function restoreServer(
       `An earlier run has restored the state of ${isoTime(earlier.time)} into ${place}, and that is kept.`,
     );
   if (source === 'survived') print(`${place} still has its data, so the backup is not restored.`);
-  // The service's user must be able to pass through new folders. Every secret has an explicit mode.
+  // The service's user must be able to enter new folders. This exposes no secret, because each is written
+  // with an explicit mode.
   process.umask(0o022);
   if (!options.isDryRun) for (const { code, keyFile } of plan.admissions) await fetchKey(code, keyFile);
   if (source === 'backup' && options.isDryRun)
@@ -128,7 +135,10 @@ export async function restoreServer(
   reportUnusableCertificates(plan);
 }
 
-/** Throws Failure if the operator has given shares to a server whose seal is on a key host. */
+/**
+ * Throws Failure if the operator has given Shamir shares, although the seal is on a key host, where they must
+ * be entered.
+ */
 export function refuseSharesForKeyHost({ keyHost }: Settings, { shareFiles }: RestoreOptions): void {
   if (shareFiles.length > 0 && keyHost !== null) throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);
 }
@@ -148,6 +158,7 @@ function reportUnusableCertificates({ layout, settings, readable }: RestorePlan)
   process.exitCode = EXIT_INCOMPLETE;
 }
 
+/** Whether an earlier run has already done a point-in-time restore to `at`, or to an earlier time. */
 const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean =>
   pending?.newestPoint === null && pending.time <= at;
 
@@ -211,11 +222,14 @@ async function withParentOf<T>(path: string, work: () => Promise<T>): Promise<T>
   }
 }
 
-/** Returns the steps that follow the data. `sealCopy` is the name of the seal in the recovery folder. */
+/**
+ * Returns the steps that set up the machine after the data is restored. `sealCopy` is the name of the seal's
+ * file in the recovery folder.
+ */
 export function machineSteps(plan: RestorePlan, sealCopy = SEAL_COPY): readonly Step[] {
   const { layout, settings, missingFiles } = plan;
   const seal = settings.keyHost === null ? [{ copy: sealCopy, path: settings.seal }] : [];
-  // Several settings can name one file.
+  // Install each file once, even if several settings name it.
   const files = [...seal, ...missingFiles].filter(
     ({ path }, index, all) => all.findIndex((file) => file.path === path) === index,
   );
@@ -227,7 +241,7 @@ export function machineSteps(plan: RestorePlan, sealCopy = SEAL_COPY): readonly 
     ),
     ['data', settings.data, () => adoptKeys(plan, plan.admissions).then(() => giveToService(plan))],
     ...(plan.copy === undefined ? [] : [['backup', plan.backup, () => createRepository(plan)] as const]),
-    // A machine that has lost only a disk keeps its unit.
+    // Keep existing systemd units, as on a machine that has lost only a disk.
     ...serviceSteps(plan).filter(([, where]) => !existsSync(where)),
   ];
 }
@@ -254,6 +268,7 @@ async function putBack(plan: RestorePlan, copy: string, path: string): Promise<v
 async function showNextSteps({ layout, settings, copy }: RestorePlan): Promise<void> {
   const pending = await readPendingRestore(settings.data);
   const request = join(layout.folder, `promote-${pending?.id.slice(0, 8)}.json`);
+  // `newestPoint` is null after a restore to an earlier time.
   const isNewest = pending?.newestPoint !== null;
   const lines = [
     ...selectCommands(layout),

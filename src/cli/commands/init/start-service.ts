@@ -16,13 +16,15 @@ const POLL_MS = 100;
 const run = (program: string, ...words: readonly string[]) => spawnSync(program, words, { encoding: 'utf8' });
 
 /**
- * Whether systemd is available for this installation. A user's service manager is not after `su`, for
- * example.
+ * Whether systemd is available for this installation. For example, a user's service manager is unavailable
+ * after `su`.
  */
 export const canStart = ({ isSystem }: Layout): boolean =>
   hasSystemd() && (isSystem || run('systemctl', '--user', 'show-environment').status === 0);
 
-/** Whether a server or host answers on the socket in this data folder. A refusal counts as an answer. */
+/**
+ * Whether a server or host answers on the socket in this data folder. An error response counts as an answer.
+ */
 export const isRunning = (data: string): Promise<boolean> =>
   describeMachine(data).then(
     () => true,

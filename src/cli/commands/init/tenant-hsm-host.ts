@@ -5,7 +5,7 @@
  * so the command can be repeated if the address was wrong.
  *
  * A restore is the last step, and goes into the running service. Restarting the service afterwards would lock
- * the HSMs again, and lose the requests that are waiting for a quorum.
+ * the HSMs again, and lose the requests that are waiting for the approval of the HSMs' administrators.
  */
 import { join } from 'node:path';
 import { assertDefined } from '../../../base/ids.ts';
@@ -36,7 +36,10 @@ import type { AddOptions } from '../machine/tenant/options.ts';
 import { planMachineRestore } from '../machine/tenant/restore.ts';
 import type { MachineOptions, SetUp } from './life-cycle.ts';
 
-/** Opens the profile, and for a restore the backups. It changes nothing. Rejects with Failure. */
+/**
+ * Returns the setup of a tenant's HSM host. It loads the tenant's AWS profile and, for a restore, checks the
+ * backups. It changes nothing, and rejects with Failure.
+ */
 export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): Promise<SetUp> {
   const { settings, answers, layout, recovery } = plan;
   const { data, seal } = settings;
@@ -90,7 +93,8 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
       if (!isRunning && replacement !== undefined)
         return ['# Then repeat this command, which restores the HSMs into the running service.'];
       const own = await register();
-      // The configuration file now exists, so the host stays registered even if the server does not connect.
+      // `hasHadHsms` keeps the host registered even if the server does not connect. That is wanted here,
+      // because the configuration file now exists.
       const machine = isRunning
         ? await awaitServer(api, own, { hasHadHsms: true })
         : assertDefined(await describeRegistered(api, own.MachineId), 'machine');

@@ -1,6 +1,6 @@
 /**
- * Makes every HSM of a cluster active: it unlocks those that are locked or restored, and approves those that
- * join.
+ * Makes every HSM of a cluster active. It unlocks the HSMs that are locked or restored, and approves the new
+ * HSMs that are waiting to join.
  */
 import type * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
 import { addressText } from '../../../keys/hsm/client/address.ts';
@@ -21,11 +21,15 @@ import { fetchUnverifiedIdentity } from '../../hsm-client/unverified-identity.ts
 import { Failure } from '../../terminal/failure.ts';
 import { findCandidate, requireJoining } from '../hsm/member/approve.ts';
 
+/** The input of `openHsms`. */
 export interface Opening {
   readonly api: ApiClient;
   readonly clusterId: string;
   readonly data: string;
-  /** See `trustedAddress`. */
+  /**
+   * The machines that the user trusts to run the HSMs (`--hsms-on`). By default, only this machine is
+   * trusted.
+   */
   readonly hsmsOn: string | undefined;
   /** Returns the unlock code. It is called only if an HSM is locked. */
   code(): Promise<string>;
@@ -33,8 +37,9 @@ export interface Opening {
 }
 
 /**
- * The cluster MUST have a saved profile. Rejects with a Failure that names the HSMs which did not become
- * active.
+ * Unlocks and approves the cluster's HSMs, and waits until all are active. The cluster's connection details
+ * (its profile) MUST be saved on this machine. Rejects with a Failure that names the HSMs which did not
+ * become active.
  */
 export async function openHsms(opening: Opening): Promise<void> {
   const approved = new Set<string>();
@@ -47,9 +52,11 @@ export async function openHsms(opening: Opening): Promise<void> {
       if (state === 'locked') await unlockHsm(hsm, opening);
       if (state === 'joining') joining.push(hsm);
     }
-    // Approvals come last, so that a quorum's refusal leaves no HSM locked.
+    // Approve last. An approval may have to wait for other administrators, and that must not leave an HSM
+    // locked.
     for (const hsm of joining) {
       const id = hsm.HsmId ?? '';
+      // An approval needs an active HSM.
       if (waiting.length === Hsms.length || approved.has(id)) continue;
       await approveHsm(hsm, opening);
       approved.add(id);
@@ -59,6 +66,9 @@ export async function openHsms(opening: Opening): Promise<void> {
   await poll(step, (waiting) => (waiting.length === 0 ? undefined : waiting.map(hsmText).join('\n')));
 }
 
+/**
+ * Returns an HSM's address as the server reports it, but with `host` instead if that names a single machine.
+ */
 const reportedAddress = ({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress => ({
   ...parseAddress(EniIp),
   ...(host?.includes(',') === false && { host }),
@@ -84,9 +94,9 @@ async function stateAt(address: HsmAddress): Promise<HsmState | undefined> {
 }
 
 /**
- * Unlocks an HSM. One that is restoring a backup has no certificate yet, and receives the key of that backup,
- * so it must be on this machine or on one that the user named. Such an unauthenticated connection never
- * receives the key of an existing HSM's store.
+ * Unlocks an HSM. An HSM that is restoring a backup has no certificate yet, and receives the key of that
+ * backup. It must therefore be on this machine, or on a machine that the user has named. Such an
+ * unauthenticated connection never receives the key of an existing HSM's files.
  */
 async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: Opening): Promise<void> {
   const unlockCode = await code();

@@ -29,6 +29,7 @@ export function registerConnect(keyStore: Command): void {
       );
     const asAdmin = adminSessions(api, name, (await requireStore(api, name)).CloudHsmClusterId, options);
     const store = await withTaskLock(api, `the key store ${name}`, () => connectStore(api, name, asAdmin));
+    // Cancel any interrupted `key-store create` of this store.
     await abandonTask(api, `the key store ${name}`);
     await finishTask(options, storeResult(store, 'KMS can use its keys while its HSMs are unlocked.'));
   });
@@ -44,17 +45,21 @@ export async function connectStore(
   return before.ConnectionState === 'CONNECTED' ? before : reconnectStore(api, before, asAdmin);
 }
 
-/** Gives `kmsuser` a new password, passes that to KMS, and waits until the store is connected. */
+/**
+ * Sets a new password for `kmsuser`, the HSM user as which KMS logs in. Passes that password to KMS, and
+ * waits until the store is connected.
+ */
 export async function reconnectStore(
   api: ApiClient,
   before: DescribedKeyStore,
   asAdmin: AsAdmin,
 ): Promise<DescribedKeyStore> {
   const { CustomKeyStoreId, CustomKeyStoreName: name } = before;
-  // KMS accepts a new password only while the store is disconnected. Log in first, in case the login is
-  // refused.
+  // KMS accepts a new password only while the store is disconnected. Log in to the HSM before disconnecting,
+  // in case the login is refused.
   const KeyStorePassword = await asAdmin(async (session) => {
-    // A quorum may take hours to approve the new password, and a working store must not be down meanwhile.
+    // If several administrators must approve the new password, set it before disconnecting. Approval may take
+    // hours, and a working store must not be down meanwhile.
     const approved = (await hasQuorum(session.connection)) ? await resetKmsUser(session) : undefined;
     await disconnectStore(api, before);
     recordChange(

@@ -61,8 +61,8 @@ export function registerCreate(keyStore: Command): void {
 }
 
 /**
- * Creates the store, or resumes its creation. The marker file `unfinished` exists until the first connection,
- * so a rerun does not reconnect a store that was disconnected later.
+ * Creates the key store, or resumes its creation. The marker file `unfinished` exists until the first
+ * connection, so a rerun does not reconnect a store that was disconnected later.
  */
 async function createStore(
   api: ApiClient,
@@ -76,7 +76,7 @@ async function createStore(
   if (found !== undefined && !existsSync(unfinished)) return found;
   if (found === undefined) await requireReachableHsms(api, options);
   if (found === undefined && options.secrets !== undefined) await requireWritableFolder(options.secrets);
-  // Read the PIN now, so that a missing one fails before anything is created.
+  // Read the PIN now, so that a missing PIN fails before anything is created.
   const pin =
     found === undefined && options.device !== undefined ? await readPin(options.pinFile) : undefined;
   const clusterId = found?.CloudHsmClusterId ?? (await findOrCreateCluster(api, name, options.device));
@@ -90,8 +90,8 @@ async function createStore(
     await writeState(unfinished, {});
     await setUpCluster({ api, name, clusterId, options, asAdmin }, pin);
     showStep('Creating the key store');
-    // Use a dummy password, because connecting sets the real one. Resetting `kmsuser` before KMS accepts the
-    // cluster could lock out another store.
+    // Use a dummy password, because connecting sets the real password. Changing the password of KMS's HSM
+    // user (`kmsuser`) before KMS accepts the cluster could lock out another key store.
     await api.call(kms, 'CreateCustomKeyStore', {
       CustomKeyStoreName: name,
       CloudHsmClusterId: clusterId,

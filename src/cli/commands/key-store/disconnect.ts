@@ -11,7 +11,10 @@ import { disconnectStore, requireStore, storeResult } from './store.ts';
 const KEEPS_CREDENTIAL =
   'KMS refuses to use its keys, but keeps the credential. To lock out the operator too, disable the keys or the credential at the proxy.';
 
-/** Registers the command. It takes no lock and needs no secret, so that nothing delays it in an emergency. */
+/**
+ * Registers the command. The command takes no lock and needs no secret, so that nothing delays it in an
+ * emergency.
+ */
 export function registerDisconnect(keyStore: Command): void {
   const command = keyStore
     .command('disconnect')
@@ -25,8 +28,8 @@ export function registerDisconnect(keyStore: Command): void {
     const external = await findExternalStore(api, name);
     if (external !== undefined)
       return printStore(options, await disconnectExternal(api, external), KEEPS_CREDENTIAL);
-    // Abandon an interrupted `create`, whose rerun would connect the store. An unusable home folder must not
-    // stop this.
+    // Cancel an interrupted `key-store create`, because rerunning that would connect the store. Ignore
+    // errors, so that an unusable home folder cannot prevent the disconnection.
     await abandonTask(api, `the key store ${name}`).catch(() => undefined);
     const store = await disconnectStore(api, await requireStore(api, name));
     const next = `KMS cannot use its keys. To connect it again:\n  ${commandLine(options, 'key-store', 'connect', name)}`;

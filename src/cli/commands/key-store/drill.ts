@@ -1,6 +1,6 @@
 /**
  * `lockholm key-store drill`: a restore drill. It checks that the user's secrets decrypt the newest backup of
- * a key store's cluster, and that the backup has every key. It changes nothing.
+ * a key store's HSM cluster, and that the backup has every key. It changes nothing.
  */
 
 import type { Command } from 'commander';

@@ -87,7 +87,7 @@ async function readProxyFile(file: string) {
     if (XksProxyUriPath && XksProxyAuthenticationCredential)
       return { XksProxyUriPath, XksProxyAuthenticationCredential };
   } catch {
-    // The parser's message can quote the secret.
+    // Discard the parser's error, because its message can quote the secret.
   }
   throw new Failure(
     `${file} must be JSON with XksProxyUriPath and XksProxyAuthenticationCredential.`,
@@ -95,7 +95,10 @@ async function readProxyFile(file: string) {
   );
 }
 
-/** Returns undefined if there is no such store, or if it is a CloudHSM key store. */
+/**
+ * Returns the external key store with this name. Returns undefined if there is no such store, or if it is a
+ * CloudHSM key store.
+ */
 export async function findExternalStore(api: ApiClient, name: string): Promise<ExternalStore | undefined> {
   const answer = await api
     .call(kms, 'DescribeCustomKeyStores', { CustomKeyStoreName: name })
@@ -126,8 +129,8 @@ export async function disconnectExternal(api: ApiClient, store: ExternalStore): 
 }
 
 /**
- * Prints an external key store. No custody summary follows, because the report evaluates only the store's
- * keys.
+ * Prints an external key store. Unlike for a CloudHSM key store, it prints no line about who can read it,
+ * because the custody report evaluates only the store's keys.
  */
 export function printStore({ json }: TaskOptions, store: ExternalStore, next: string): void {
   if (json) printJson(store);

@@ -54,7 +54,8 @@ export function registerList(keyStore: Command): void {
 }
 
 /**
- * Returns the account's clusters. They show locked HSMs and expired certificates, which KMS does not report.
+ * Returns the account's HSM clusters. They show locked HSMs and expired certificates, which KMS does not
+ * report.
  */
 async function clustersOf(api: ApiClient, stores: readonly Store[]): Promise<readonly cloudhsm.Cluster[]> {
   if (stores.every(({ CloudHsmClusterId }) => CloudHsmClusterId === undefined)) return [];

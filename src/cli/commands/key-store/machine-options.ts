@@ -1,4 +1,7 @@
-/** The options that name the machines which hold a custom key store's secrets and HSMs. */
+/**
+ * The options that name the machines which hold a custom key store's secrets (its unlock code and
+ * administrator's password) and its HSMs.
+ */
 
 import { Option } from 'commander';
 import { secretsLocations } from '../../../base/aws/secrets-tag.ts';

@@ -1,6 +1,10 @@
 /**
- * Sets up the cluster for `lockholm key-store create`: two HSMs with manual unlock, a new CA and an
+ * Sets up the HSM cluster for `lockholm key-store create`: two HSMs with manual unlock, a new CA and an
  * administrator. Each step reads the current state first, so an interrupted run can be resumed.
+ *
+ * The cluster's *secrets file* holds the administrator's password, the CA's certificate (the trust anchor),
+ * and the unlock code, which decrypts the HSMs' files. The cluster's *profile* is this user's saved record of
+ * how to connect to it.
  */
 
 import { existsSync } from 'node:fs';
@@ -61,7 +65,7 @@ export interface Setup {
 /** The cluster tag whose value is the name of the key store that the cluster was created for. */
 const TAG = 'key-store';
 
-/** Returns the id of the cluster that an earlier run created for the key store, or of a new one. */
+/** Returns the id of the cluster that an earlier run created for the key store, or else creates a cluster. */
 export async function findOrCreateCluster(api: ApiClient, name: string, device?: string): Promise<string> {
   const clusters = await allPages(async (NextToken) => {
     const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
@@ -88,7 +92,7 @@ export async function findOrCreateCluster(api: ApiClient, name: string, device?:
 
 /**
  * Throws a Failure unless an existing cluster uses the requested hardware HSM, so that a software key store
- * is never mistaken for a hardware one.
+ * is never mistaken for a hardware key store.
  */
 export function requireDevice(cluster: cloudhsm.Cluster, wanted: string | undefined): void {
   const { ClusterId } = cluster;
@@ -115,8 +119,9 @@ export async function setUpCluster(setup: Setup, pin: string | undefined): Promi
 }
 
 /**
- * Gives the HSM the hardware HSM's PIN. The response proves that the hardware HSM is in use, regardless of
- * what the server reports. From then on, the HSM creates no keys in software.
+ * Sends the hardware HSM's PIN to Lockholm's HSM process, which forwards operations to that hardware. The
+ * response proves that the hardware is in use, regardless of what the server reports. From then on, the HSM
+ * process creates no keys in software.
  */
 async function enterPin({ api, clusterId, options, asAdmin }: Setup, pin: string): Promise<void> {
   showStep(`Logging in to the hardware HSM ${options.device}`);
@@ -162,7 +167,8 @@ async function createProfile(
   const { hsmsOn: host, secrets = defaultSecretsFolder() } = options;
   const hsms = Hsms.map((hsm) => addressText(trustedAddress(hsm, host)));
   const file = resolve(secrets, secretsFileName(clusterId));
-  // Only an interrupted run leaves a password and an anchor without a profile.
+  // Existing secrets may be overwritten only after an interrupted run, which leaves a trust anchor but no
+  // unlock code.
   const isInterrupted = existsSync(anchorPath(clusterId)) && !hasUnlockCode(file);
   if ((existsSync(file) && !isInterrupted) || existsSync(join(secrets, clusterId)))
     throw new Failure(`${resolve(secrets)} has secrets of it, so ${clusterId} is not a new cluster.`);
@@ -170,7 +176,8 @@ async function createProfile(
     clusterId,
     assertDefined(Certificates?.ClusterCsr, 'signing request'),
   );
-  // Set the tag first, so that an interruption cannot leave secrets that the custody report omits.
+  // Tag the cluster with the location of the secrets before writing them, so that an interruption cannot
+  // leave secrets that the custody report omits.
   const Value =
     options.secretsOn ?? (await locateThisMachine(api.endpoint.hostname, parseAddress(hsms[0] ?? '').host));
   await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
@@ -196,7 +203,8 @@ async function createProfile(
 }
 
 /**
- * Returns this machine's recovery key, if any. With it, the secrets file has everything that a restore needs.
+ * Returns the key that decrypts the backups of this machine's HSMs (its recovery key), if there is one. With
+ * that key, the secrets file has everything that a restore needs.
  */
 async function findRecoveryKey(secrets: string): Promise<string | undefined> {
   const text =
@@ -211,7 +219,7 @@ function hasUnlockCode(file: string): boolean {
   return store === undefined ? existsSync(file) : store.unlockCode !== undefined;
 }
 
-/** Returns the content that the file has with this code. */
+/** Returns the file's content with the unlock code added. */
 function withUnlockCode(file: string, unlockCode: string): string {
   const store = readSecretsFile(file);
   return store === undefined ? `${unlockCode}\n` : formatSecrets({ ...store, unlockCode });
@@ -237,9 +245,10 @@ async function activate({ api, clusterId, options: { data } }: Setup): Promise<v
       await savePin(connection.peer, clusterKey);
       return writePrivateFile(unlockCodeFile, withUnlockCode(unlockCodeFile, unlockCode));
     }
-    // A stored code is valid, and the user may have copied it already.
+    // The cluster is already active. Keep a stored unlock code, because the user may have copied it.
     if (hasUnlockCode(unlockCodeFile)) return;
-    // An interrupted run may have lost the code, which the HSM shows only once.
+    // An interrupted run has lost the unlock code, which the HSM shows only once. It can be replaced only
+    // while the HSM is unlocked.
     if (hsmStates[state] === 'locked')
       throw new Failure(
         `${where} is locked, and ${unlockCodeFile} lacks the code. If you have it, add the line "unlock-code: CODE". ` +

@@ -1,6 +1,10 @@
 /**
  * Finds the newest backup of an HSM cluster, and checks that the user's secrets can decrypt it. This changes
  * nothing, and calls no HSM.
+ *
+ * The secrets are the *unlock code*, which decrypts the HSMs' files and backups, and an administrator's
+ * password. A tenant's own HSM host also encrypts its backups to a *recovery key*. The API calls a backup an
+ * *image*.
  */
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -21,14 +25,15 @@ export interface OpenedBackup {
   /** Where the backup was found, for messages. */
   readonly source: string;
   /**
-   * The backup. It is undefined for HSMs on the operator's machines, where tenants can check only its header.
+   * The backup's bytes. They are undefined for HSMs on the operator's machines, because tenants can fetch
+   * only the header of such a backup.
    */
   readonly blob: Buffer | undefined;
-  /** The file of the recovery key that opened it. */
+  /** The file of the recovery key that decrypted the backup. */
   readonly recoveryKeyFile?: string;
   /** The cluster's CA in PEM, checked against the secrets. */
   readonly trustAnchor: string;
-  /** The ids of the key store's KMS keys, and of those that the backup lacks. */
+  /** The IDs of the key store's KMS keys. `missingKeys` are those that the backup lacks. */
   readonly keys: readonly string[];
   readonly missingKeys: readonly string[];
 }
@@ -37,7 +42,7 @@ type Found = Pick<OpenedBackup, 'id' | 'source' | 'recoveryKeyFile'> & { readonl
 
 /**
  * Finds and checks the newest backup. `from` is a folder of backups to use instead of the server's. Rejects
- * with a Failure if there is none, or the secrets do not fit.
+ * with a Failure if there is no backup, or if the secrets do not match it.
  */
 export async function openNewestBackup(
   api: ApiClient,
@@ -124,6 +129,10 @@ async function findFile(
 
 export const isBackupId = (text: string): boolean => /^backup-[2-7a-zA-Z]{11,16}$/.test(text);
 
+/**
+ * Decrypts a complete backup, checks the CA and the password against it, and finds the KMS keys that it
+ * lacks.
+ */
 async function openWhole(
   found: Found,
   clusterId: string,
@@ -137,7 +146,8 @@ async function openWhole(
     if (named !== clusterId) throw new Failure(`${source} is a backup of ${named}, not of ${clusterId}.`);
     return checkBackup(blob, code);
   });
-  // After a renewal, the secrets may still have the first CA.
+  // The CA in the secrets must be the backup's CA, or must have signed the cluster's certificate. The two can
+  // differ after a renewal.
   const isKnown =
     backup.trustAnchor.trim() === secrets.trustAnchor.trim() ||
     isIssuedBy(backup.clusterCertificate, secrets.trustAnchor);
@@ -145,6 +155,7 @@ async function openWhole(
     throw new Failure(`The certificate in the secrets is not the CA of ${clusterId} in ${source}.`);
   if (!(await backup.hasPassword(secrets.user, await secrets.password())))
     throw new Failure(`The password is not the one that ${secrets.user} of ${clusterId} has in ${source}.`);
+  // KMS's keys belong to the HSM user `kmsuser`, and their labels are the KMS key IDs.
   const labels = new Set(backup.keys.flatMap(({ label, owner }) => (owner === 'kmsuser' ? label : [])));
   return {
     ...found,
@@ -176,6 +187,7 @@ function explainingErrors<T>(source: string, clusterId: string, open: () => T): 
   }
 }
 
+/** The maximum number of key IDs in a message. */
 const NAMED = 10;
 
 /**

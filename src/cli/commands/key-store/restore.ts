@@ -1,10 +1,13 @@
 /**
  * `lockholm key-store unlock` and `restore`: bring an HSM cluster and its custom key store back into service,
- * using only the store's secrets. Locked HSMs are unlocked, and lost ones are replaced, from a backup if
+ * using only the store's secrets. Locked HSMs are unlocked, and lost HSMs are replaced, from a backup if
  * necessary.
  *
  * Planning checks the secrets and changes nothing. Each later step reads the current state first, so an
  * interrupted run can be resumed.
+ *
+ * The secrets are the *unlock code*, which decrypts the HSMs' files and backups, an administrator's password,
+ * and the CA's certificate (the trust anchor).
  */
 
 import { rm } from 'node:fs/promises';
@@ -61,13 +64,15 @@ export interface RestorePlan {
   readonly secrets: ClusterSecrets;
   /** The ids of the HSMs to mark as lost first. */
   readonly lost: readonly string[];
-  /** Undefined if an HSM with the keys is left. */
+  /** The backup to restore. It is undefined if an HSM with the keys remains. */
   readonly backup: OpenedBackup | undefined;
 }
 
 /** The goal of a run, saved so that an interrupted run can be resumed. */
 interface Progress {
+  /** The number of HSMs that the cluster should have. */
   readonly hsms: number;
+  /** Whether the key store must be reconnected with a new password. */
   readonly reconnects: boolean;
 }
 
@@ -111,7 +116,7 @@ export type RestoreOptions = TaskOptions &
   MachineOptions &
   Pick<OptionsOf<typeof defineCommand>, 'secrets' | 'yes'> &
   OptionsOf<typeof addBackupOptions> & {
-    /** The zones in which this machine gets HSMs. Default: all. */
+    /** The Availability Zones whose HSMs run on this machine. By default, that is all zones. */
     readonly zones?: readonly string[] | undefined;
   };
 
@@ -125,6 +130,7 @@ async function unlockOrRestore(name: string, options: OptionsOf<typeof defineCom
   const clusterId = await clusterNamed(api, name);
   const plan = await planRestore(api, clusterId, [], options);
   const { backup } = plan;
+  // The backup's bytes are available only for a tenant's own HSM host, which `init --restore` must replace.
   if (backup?.blob !== undefined)
     throw new Failure(
       `${clusterId} was on a machine of yours. Run this on the new one: ${commandLine({ profile: options.profile ?? 'default' }, 'init', '--as', 'tenant-hsm-host', '--restore', folderOf(options.secrets ?? defaultSecretsFolder()))}`,
@@ -174,7 +180,7 @@ async function usualSecrets(clusterId: string): Promise<string> {
 export const isActivated = ({ State }: cloudhsm.Cluster): boolean =>
   State === 'ACTIVE' || State === 'DEGRADED';
 
-/** Describes where the cluster's keys will come from, and which are lost. */
+/** Describes where the cluster's keys will come from, and which keys are lost. */
 export const planText = ({ clusterId, cluster, backup }: RestorePlan): string =>
   backup === undefined
     ? `${clusterId} gets its keys from the HSMs that are left.`
@@ -182,7 +188,7 @@ export const planText = ({ clusterId, cluster, backup }: RestorePlan): string =>
 
 /**
  * Carries out a plan, and returns the text to print. The HSMs in `plan.lost` MUST already be marked as lost,
- * and the backup's `blob`, if any, MUST be stored on the HSMs' machine.
+ * and the backup's bytes (`blob`), if the plan has them, MUST be stored on the HSMs' machine.
  */
 export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Promise<string> =>
   withTaskLock(plan.api, `the cluster ${plan.clusterId}`, async (progressFile) => {
@@ -223,8 +229,9 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
   });
 
 /**
- * Runs the steps in turn, and continues after one that needs approval, so that the administrators can approve
- * all requests in one round. Then rejects with ApprovalNeeded if there were any.
+ * Runs the steps in turn. If a step needs the approval of other HSM administrators, it continues with the
+ * next step, so that they can approve all requests in one round. It then rejects with ApprovalNeeded if any
+ * step needed approval.
  */
 async function runTogether(steps: readonly (() => Promise<void>)[]): Promise<void> {
   const refusals = new Set<string>();
@@ -240,8 +247,9 @@ async function runTogether(steps: readonly (() => Promise<void>)[]): Promise<voi
 }
 
 /**
- * Whether the store must be reconnected with a new `kmsuser` password. A backup may have an earlier password,
- * and a lost HSM still has the current one. A store that its tenant disconnected stays disconnected.
+ * Whether the store must be reconnected with a new password for KMS's HSM user, `kmsuser`. A restored backup
+ * may have an outdated password, and a lost HSM could leak the current password. A store that its tenant
+ * disconnected stays disconnected.
  */
 function needsNewPassword({ cluster, lost, backup }: RestorePlan, state: string | undefined): boolean {
   const isReplaced =
@@ -251,7 +259,10 @@ function needsNewPassword({ cluster, lost, backup }: RestorePlan, state: string 
   return state === 'FAILED' || (isReplaced === true && (state === 'CONNECTED' || state === 'CONNECTING'));
 }
 
-/** Saves the cluster's profile, so that later commands, such as `hsm unlock`, need no options. */
+/**
+ * Saves the cluster's connection details (its profile) on this machine, so that later commands, such as `hsm
+ * unlock`, need no options.
+ */
 async function saveProfile(
   { api, clusterId, secrets, backup }: RestorePlan,
   keyStore: string | undefined,
@@ -273,7 +284,10 @@ async function saveProfile(
   });
 }
 
-/** Repeats a refused call for ten seconds, because each node takes a moment to reach a replaced machine. */
+/**
+ * Repeats a refused call for ten seconds, because each of the server's nodes takes a moment to reach a
+ * replaced machine.
+ */
 const onceConnected = <T>(call: () => Promise<T>): Promise<T> =>
   retry(call, {
     isTransient: (error) => error instanceof ApiFailure && error.code === 'CloudHsmInvalidRequestException',
@@ -314,15 +328,16 @@ async function recordSecrets(
     ),
   );
   const Value = options.secretsOn ?? locations.find((each) => each !== undefined);
-  // Keep the tag. A copy elsewhere does not show that the copies which the report already counts are gone.
+  // Leave the tag unchanged. A copy of the secrets on another machine does not prove that the copies which
+  // the tag records are gone.
   if (Value === undefined || Value === 'elsewhere') return false;
   await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
   return true;
 }
 
 /**
- * Adds HSMs until there are `wanted`. The keys work with one HSM, so a zone without a machine is only
- * reported.
+ * Adds HSMs until the cluster has `wanted` of them. If an Availability Zone has no machine for an HSM, it
+ * only prints a notice, because the keys work with one HSM.
  */
 async function addHsms(opening: Opening, wanted: number): Promise<void> {
   const { api, clusterId } = opening;

@@ -9,8 +9,9 @@ import { isOwnAddress } from '../../../keys/hsm-host/own-address.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 
 /**
- * Returns which machine this is, given the host names of the server and of an HSM. Rejects with a Failure if
- * neither is local, because a proxy or a container could make a local host look remote.
+ * Returns whether this machine runs the server or the HSMs, given their host names. If neither name is local,
+ * it rejects with a Failure instead of guessing, because a proxy or a container can make a local host look
+ * remote.
  */
 export async function locateThisMachine(server: string, hsm: string): Promise<SecretsLocation> {
   if (await isLocal(server)) return 'server';

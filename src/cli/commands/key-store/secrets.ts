@@ -1,4 +1,7 @@
-/** Reads a cluster's secrets from the file that `key-store create` wrote, or from a copy of it. */
+/**
+ * Reads an HSM cluster's secrets from the file that `key-store create` wrote, or from a copy of it. The
+ * secrets are an administrator's password, and the *unlock code*, which decrypts the HSMs' files and backups.
+ */
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
@@ -13,19 +16,27 @@ export interface ClusterSecrets {
   /** The administrator whose password this is. */
   readonly user: string;
   /**
-   * `unlockCode` and `password` each prompt once if no file has the secret. Different people may hold the
-   * two.
+   * `unlockCode` and `password` each prompt once if no file has the secret. They are separate, because
+   * different people may hold them.
    */
   unlockCode(): Promise<string>;
   password(): Promise<string>;
-  /** Undefined if the secret was entered, or came from the environment. */
+  /**
+   * The files that hold the two secrets. Each is undefined if its secret comes from a prompt or the
+   * environment.
+   */
   readonly unlockCodeFile: string | undefined;
   readonly passwordFile: string | undefined;
-  /** The cluster's CA in PEM. The saved profile's CA takes precedence, because it is updated by a renewal. */
+  /**
+   * The cluster's CA in PEM. The CA that is saved for the cluster on this machine takes precedence over the
+   * secrets file, because a renewal updates only the saved CA.
+   */
   readonly trustAnchor: string;
+  /** The keys that decrypt the backups of a tenant's own HSM host. */
   readonly recoveryKeys: readonly RecoveryKey[];
 }
 
+/** What was found in the secrets file or folder. */
 interface Kept extends Pick<ClusterSecrets, 'unlockCodeFile' | 'passwordFile' | 'recoveryKeys'> {
   readonly trustAnchor: string | undefined;
 }
@@ -41,7 +52,10 @@ function findFile(given: string, clusterId: string): string | undefined {
   return readSecretsFile(path)?.clusterId === clusterId ? path : undefined;
 }
 
-/** Up to version 0.4.0, a cluster had a folder of files. `given` is that folder, or its parent. */
+/**
+ * Finds a cluster's secrets in the layout of version 0.4.0 and earlier, which was a folder of files. `given`
+ * is that folder, or its parent.
+ */
 function findFormerFolder(given: string, clusterId: string): string | undefined {
   if (existsSync(join(given, clusterId))) return join(given, clusterId);
   const isOfAnother = basename(given).startsWith('cluster-') && basename(given) !== clusterId;
@@ -52,7 +66,8 @@ export const hasSecretsOf = (given: string, clusterId: string): boolean =>
   (findFile(given, clusterId) ?? findFormerFolder(given, clusterId)) !== undefined;
 
 /**
- * Reads a secrets file, and the recovery keys beside it, since the cluster may have moved to another machine.
+ * Reads a secrets file, and the recovery keys in the same folder. Those are needed if the cluster has moved
+ * to a machine with another recovery key.
  */
 async function readFromFile(file: string): Promise<Kept> {
   const { unlockCode, password, trustAnchor, recoveryKey } = readSecretsFile(file) ?? {};

@@ -117,7 +117,8 @@ const normalized = (statement: Statement) => ({
 });
 
 /**
- * Sets the administrators and users of a new key. For a key in use, it rejects with a Failure if they differ.
+ * Sets the administrators and users of a new key. For a key that existed before, it changes nothing, and
+ * rejects with a Failure if the key has other administrators or users.
  */
 export async function applyAccess(
   api: ApiClient,
@@ -128,7 +129,8 @@ export async function applyAccess(
 ): Promise<void> {
   const account = assertDefined(key.AWSAccountId, 'account');
   const wanted = statementsFor(options, account);
-  // A new key is checked even without options, because an interrupted run may have had some.
+  // Check a new key even if no option is given, because an interrupted run may have created it with `--admin`
+  // or `--user`.
   if (wanted.length === 0 && !isNew) return;
   const name = { KeyId: key.KeyId, PolicyName: 'default' };
   const policy = JSON.parse((await api.call(kms, 'GetKeyPolicy', name)).Policy ?? '{}') as {

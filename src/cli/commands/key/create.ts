@@ -48,7 +48,10 @@ export function registerCreate(key: Command): void {
   });
 }
 
-/** Warns if the new key is in no backup. The key already exists, so a denied query is not a failure. */
+/**
+ * Warns if the new key is in no backup. The key already exists, so the command does not fail if this query is
+ * denied.
+ */
 async function warnIfNotBackedUp(api: ApiClient, { keyStore, externalKey }: Options): Promise<void> {
   const store =
     keyStore === undefined || externalKey !== undefined ? undefined : await requireStore(api, keyStore);

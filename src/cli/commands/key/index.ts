@@ -4,7 +4,9 @@ import { registerImport } from './import.ts';
 import { registerLifeCycle } from './life-cycle.ts';
 import { registerList } from './list.ts';
 
-/** Registers `lockholm key` and most of its subcommands. main.ts adds those that load separately. */
+/**
+ * Registers `lockholm key` and most of its subcommands. main.ts registers the others, such as `key rekey`.
+ */
 export function registerKey(program: Command): void {
   const key = program
     .command('key')

@@ -27,7 +27,7 @@ const addDeletionOptions = optionGroup((command) =>
 
 type Options = TaskOptions & Partial<OptionsOf<typeof addDeletionOptions>>;
 
-/** Changes the key, and returns what to print. `name` is how the user named it. */
+/** Changes the key, and returns what to print. `name` is the alias or ID that the user gave. */
 type Change = (api: ApiClient, key: Key, name: string, options: Options) => Promise<string>;
 
 export function registerLifeCycle(group: Command): void {
@@ -84,8 +84,8 @@ const enable: Change = async (api, { KeyId, KeyState }, name) => {
 };
 
 /**
- * Lists the data that depends on a key. A denial only adds a warning, because the caller may still delete the
- * key.
+ * Lists the data that depends on a key. If the listing is denied, it returns a warning instead, because the
+ * caller may still be allowed to delete the key.
  */
 async function dependentLines(
   api: ApiClient,

@@ -47,7 +47,10 @@ function placeOf(
   return `key store ${stores.find((store) => store.CustomKeyStoreId === id)?.CustomKeyStoreName ?? id}`;
 }
 
-/** Returns all keys with their aliases. A key that the caller may not describe has no other fields. */
+/**
+ * Returns all keys with their aliases. For a key that the caller may not describe, it returns only the ID and
+ * the aliases.
+ */
 async function listKeys(api: ApiClient): Promise<readonly ListedKey[]> {
   const entries = await allPages(async (Marker) => {
     const page = await api.call(kms, 'ListKeys', Marker ? { Marker } : {});

@@ -1,6 +1,6 @@
 /**
  * Previews `lockholm key rekey --key`, which re-encrypts a bucket under another key. It shows who would lose
- * access and which custody answers would get worse, and asks for confirmation.
+ * access and which answers of the custody report would get worse, and asks for confirmation.
  */
 
 import { needsConsent, previewLines, previewRequest } from '../../../base/aws/rekey.ts';
@@ -34,8 +34,8 @@ export async function confirmRekey(name: string, KeyId: string, options: Options
 }
 
 /**
- * Returns a preview that reports a refused check. A caller may be allowed to re-encrypt, but not to read
- * policies.
+ * Converts a refused preview to a preview that says that nothing was checked. A caller may be allowed to
+ * re-encrypt, but not to read policies.
  */
 function unchecked(KeyArn: string, error: unknown): Preview {
   if (!(error instanceof ApiFailure)) throw error;
@@ -45,7 +45,8 @@ function unchecked(KeyArn: string, error: unknown): Preview {
 
 function stepLines(preview: Preview, name: string, key: string, options: Options): readonly string[] {
   if (preview.Steps.length === 0) return [];
-  // Add `--yes` if there are losses that the steps cannot prevent. The user has already seen them.
+  // Add `--yes` to the suggested command if some principals lose access even after the steps. The user has
+  // already seen that warning.
   const rest = { ...preview, Losses: preview.Losses.filter(({ Note }) => Note !== undefined) };
   const again = commandLine(
     options,

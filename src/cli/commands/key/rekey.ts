@@ -20,7 +20,9 @@ import { recordChange } from '../../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../../terminal/progress.ts';
 import { confirmRekey, laterLines } from './rekey-preview.ts';
 
-/** A page is retried for about half a minute, which outlasts a restart or a failover. */
+/**
+ * The number of attempts for a page. They take about half a minute, which outlasts a restart or a failover.
+ */
 const ATTEMPTS = 12;
 
 const defineCommand = (program: Command) =>
@@ -88,7 +90,7 @@ async function rekey(name: string, options: Options): Promise<void> {
   ]);
 }
 
-/** Prints the space that the server's backup will need, if it has one. */
+/** Prints the space that the server's backup will need, if the server has a backup. */
 async function announceNeed(requestPage: RequestPage): Promise<void> {
   const progress = progressLine();
   let bytes = 0;
@@ -113,8 +115,8 @@ const onPause = (reason: string): void =>
   announcePause(reason, 'If the old key is in other hands and you cannot wait, add --despite-backup.');
 
 /**
- * Returns a function that requests one page, with retries. Repeating a page is harmless. A first request
- * without a response is not retried, because the address is probably wrong.
+ * Returns a function that re-encrypts one page of objects, with retries. Repeating a page is harmless. A
+ * first request without a response is not retried, because the address is probably wrong.
  */
 function pagesOf(
   api: ApiClient,

@@ -14,7 +14,10 @@ import type { Tokens } from './state.ts';
 
 const WAIT_MS = 600_000;
 
-/** Signs in for the server `origin`. It listens on `port`, where 0 means any. Rejects with a Failure. */
+/**
+ * Signs in to the identity provider of the server `origin`, and returns the tokens. It listens for the
+ * redirect on `port`, or on any free port if that is 0. Rejects with a Failure.
+ */
 export const signInWithBrowser = (connection: Connection, origin: string, port: number): Promise<Tokens> =>
   runFlow(connection, async (scope) => {
     const state = client.randomState();
@@ -36,7 +39,7 @@ export const signInWithBrowser = (connection: Connection, origin: string, port: 
     openBrowser(redirect.linkTo(url));
     const answer = new URL(`${redirect.uri}${await redirect.query}`);
     const checks = { pkceCodeVerifier: verifier, expectedState: state, expectedNonce: nonce };
-    // This also refuses an answer whose `iss` names another provider (RFC 9207).
+    // This call also refuses a response whose `iss` names another provider (RFC 9207).
     return client.authorizationCodeGrant(connection, answer, checks);
   });
 
@@ -44,7 +47,8 @@ export const signInWithBrowser = (connection: Connection, origin: string, port: 
 function offlineParameters(connection: Connection, scope: string): Record<string, string> {
   const { hostname } = new URL(connection.serverMetadata().issuer);
   if (hostname === 'accounts.google.com') return { access_type: 'offline' };
-  // OpenID Connect Core 1.0, section 11, asks for this, but Entra ID would demand an administrator's consent.
+  // OpenID Connect Core 1.0, section 11, requires `prompt=consent` for a refresh token. Omit it for Microsoft
+  // Entra ID, which would demand an administrator's consent.
   const needsConsent = scope.includes('offline_access') && !hostname.startsWith('login.microsoftonline.');
   return needsConsent ? { prompt: 'consent' } : {};
 }
@@ -56,10 +60,11 @@ const FOR_ANOTHER_SERVER =
 
 /**
  * Listens for the provider's redirect. `query` resolves with the query of the first request that has the
- * right `state`. Others are ignored, because any web page can send them.
+ * right `state`. Other requests are ignored, because any web page can send them.
  *
  * Other users of the machine can see the browser's arguments, and with `state` they could finish the login as
- * themselves. So the browser gets a link from `linkTo`, which reveals the provider's page only once.
+ * themselves. So the browser gets a link from `linkTo`, which contains no `state`, and redirects to the
+ * provider's page only once.
  */
 async function awaitRedirect(origin: string, port: number, state: string) {
   const { promise: query, resolve, reject } = Promise.withResolvers<string>();

@@ -9,13 +9,14 @@ import { printNotice } from '../../terminal/output.ts';
 import { type Connection, createProof, runFlow } from './provider.ts';
 import type { Tokens } from './state.ts';
 
-/** Runs the device flow, and returns the tokens. Rejects with a Failure. */
+/** Runs the device flow, and returns the OpenID Connect tokens. Rejects with a Failure. */
 export const signInWithCode = (connection: Connection): Promise<Tokens> =>
   runFlow(connection, async (scope) => {
     const { issuer, device_authorization_endpoint: endpoint } = connection.serverMetadata();
     if (endpoint === undefined)
       throw new Failure(`${issuer} offers no sign-in with a code: leave out --device.`);
-    // If a client must use PKCE, Keycloak demands it here too. Other providers ignore it.
+    // Send PKCE parameters in this flow too, because Keycloak demands them for a client that must use PKCE.
+    // Other providers ignore them.
     const { verifier, challenge } = await createProof();
     const started = await client.initiateDeviceAuthorization(connection, { scope, ...challenge });
     printNotice(

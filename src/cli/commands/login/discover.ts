@@ -24,8 +24,8 @@ import { Failure } from '../../terminal/failure.ts';
 import { type Provider, type Server, trustedCa } from './state.ts';
 
 /**
- * The largest accepted clock skew. Signatures and tokens tolerate more, so a smaller skew causes no other
- * error.
+ * The largest accepted clock skew. Request signatures and ID tokens tolerate more, so a skew within this
+ * limit causes no other error.
  */
 const MAX_SKEW_MS = 240_000;
 
@@ -40,8 +40,8 @@ export interface Discovered {
 class Untrusted extends Failure {}
 
 /**
- * Reads the server's document over verified TLS. It trusts the CA with `fingerprint`, or else the CA `pinned`
- * by an earlier login, or else the system's. Rejects with a Failure.
+ * Fetches the server's sign-in settings over verified TLS. It trusts the CA with `fingerprint`, or else the
+ * CA `pinned` by an earlier login, or else the system's CAs. Rejects with a Failure.
  */
 export async function discover(
   origin: string,
@@ -50,7 +50,8 @@ export async function discover(
 ): Promise<Discovered> {
   if (fingerprint !== undefined) return readDiscovery(origin, await fetchAuthority(origin, fingerprint));
   return readDiscovery(origin, pinned).catch((error: unknown) => {
-    // The server may have moved to a public CA. The user must then confirm that the pin has changed.
+    // Retry with the system's CAs, because the server may have moved to a public CA. The caller then asks the
+    // user to confirm that change.
     if (error instanceof Untrusted && pinned !== undefined) return readDiscovery(origin, undefined);
     throw error;
   });
@@ -60,7 +61,7 @@ export const fingerprintOf = ({ raw }: X509Certificate): string => hash('sha256'
 
 /**
  * Fetches the server's CA over unverified TLS. An attacker on the network could forge the response, so only
- * the certificate that matches the fingerprint is taken from it.
+ * the certificate that matches the fingerprint is taken from that response.
  */
 async function fetchAuthority(origin: string, fingerprint: string): Promise<string> {
   const insecureFetch = createFetch(
@@ -96,7 +97,7 @@ function findRenewed(pinned: string, offered: string | undefined): string | unde
     ?.toString();
 }
 
-/** Whether two CA bundles in PEM have the same public keys. Either may be absent. */
+/** Whether two CA bundles in PEM have the same public keys. Either bundle may be undefined. */
 export function hasSameKeys(a: string | undefined, b: string | undefined): boolean {
   const [first, second] = [authoritiesIn(a), authoritiesIn(b)];
   return (
@@ -124,7 +125,7 @@ function checkClock(origin: string, { headers }: Response): void {
   );
 }
 
-/** Returns the roles of `account` whose trust policies admit the token. Rejects with a Failure. */
+/** Returns the roles of `account` whose trust policies accept the ID token. Rejects with a Failure. */
 export async function listRoles(server: Server, account: string, idToken: string): Promise<Roles> {
   const init = { method: 'POST', headers: { authorization: `Bearer ${idToken}` } };
   const response = await request(server, `${ROLES_PATH}?account=${account}`, init);

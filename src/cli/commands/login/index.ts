@@ -72,9 +72,9 @@ export function registerLogin(program: Command): void {
 }
 
 /**
- * Whether the argument names a join file and not a server. Only its syntax counts, not whether a file exists.
- * Otherwise an attacker could plant a file named like a server, and give the user a profile of the attacker's
- * account.
+ * Whether the argument names a join file and not a server. The result depends only on the argument's syntax,
+ * and not on whether such a file exists. Otherwise an attacker could plant a file named like a server, and
+ * give the user a profile of the attacker's account.
  */
 const isFileName = (given = ''): boolean =>
   !given.includes('://') && /^-$|^(?:\.{0,2}|[A-Za-z]:)[/\\]|\.(?:join|json)$/.test(given);
@@ -86,7 +86,8 @@ async function signInAt(url: string | undefined, options: Options): Promise<void
   if (credentials !== undefined) return printCredentials(origin, credentials);
   const { signIn } = await import('./sign-in.ts');
   const choices = { ...last?.choices, ...given };
-  // `--device` and `--port` conflict, so a given flag overrides the other one from the last login.
+  // `--device` and `--port` conflict, so either flag replaces the other if that was saved from the last
+  // login.
   if (given.device) delete choices.port;
   if (given.port !== undefined) delete choices.device;
   await signIn({ origin, fingerprint, choices, yes });

@@ -1,6 +1,7 @@
 /**
- * The options of `lockholm login FILE`. They are separate from join.ts, so that single sign-on does not load
- * that file.
+ * The options of `lockholm login FILE`, which creates profiles from a join file (a file with an account's
+ * access keys, from the operator). They are separate from join.ts, so that single sign-on does not load that
+ * file.
  */
 import { Option } from 'commander';
 import { parseEndpoint } from '../../client/access-key-options.ts';

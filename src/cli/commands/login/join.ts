@@ -4,9 +4,9 @@
  *
  * Anyone can encrypt a file to the tenant's public age key (its recipient). An operator could thus deliver
  * the keys of another account or server, and read what the tenant uploads. A server signature would not help,
- * because the tenant does not know the server yet. So the tenant gets a join code from a custodian (an
- * approver of operator actions), and no profile is saved unless the file matches it. See
- * docs/internals/formats/join-file.md#the-join-code.
+ * because the tenant does not know the server yet. So the tenant gets a *join code*, a fingerprint of the
+ * expected account and server, from a custodian (an approver of operator actions), and no profile is saved
+ * unless the file matches it. See docs/internals/formats/join-file.md#the-join-code.
  */
 
 import { writeFile } from 'node:fs/promises';
@@ -38,8 +38,8 @@ import { print, printFacts, printJson, printNotice } from '../../terminal/output
 import type { JoinOptions } from './join-options.ts';
 
 /**
- * Prints the user's public age key, and creates the key if needed. An existing key is kept: a request may
- * name it.
+ * Prints the user's public age key, and creates the key if needed. An existing key is never replaced, because
+ * a pending request for an account may name it.
  */
 export async function showRecipient(): Promise<void> {
   let identity = await readFileIfExists(personalKeyPath());
@@ -70,7 +70,8 @@ export async function join(path: string, options: JoinOptions): Promise<void> {
   const file = await withOverrides(parseJoinFile(await readJoinFile(path, ageKeys, identity)), options);
   const isUnconfirmed = code === undefined && !trustSender;
   if (code !== undefined) await checkCode(file, code, ageKeys, identity);
-  // A user with an age key expects custodians, whatever the file and its server claim.
+  // Require a join code from every user who has an age key. Such a user expects multi-party approval,
+  // whatever the file and its server claim.
   if (isUnconfirmed && ageKeys !== '') throw new Failure(NEEDS_CODE, EXIT_USAGE);
   const api = clientOf(file);
   await checkServer(api, file);
@@ -118,7 +119,7 @@ export function parseJoinFile(text: string): JoinFile {
     const file: JoinFile = JSON.parse(text);
     if (schemaProblems(joinFileSchema, file).length === 0 && URL.canParse(file.endpoint)) return file;
   } catch {
-    // The parser's message quotes the text.
+    // Discard the parser's error, because its message quotes the text.
   }
   throw new Failure(
     'This is not a valid join file. The operator writes one with: lockholm account create --out FILE',
@@ -155,7 +156,9 @@ async function checkCode(file: JoinFile, given: string, ageKeys: string, identit
 const clientOf = ({ endpoint, region, ca, root, administrator }: JoinFile): ApiClient =>
   new ApiClient({ endpoint: new URL(endpoint), region, ca, credentials: administrator ?? root });
 
-/** Tests the file's endpoint, credentials and log key with one call, so that no broken profile is saved. */
+/**
+ * Tests the file's endpoint, credentials and audit log key with one call, so that no broken profile is saved.
+ */
 async function checkServer(api: ApiClient, { account, endpoint, logKey }: JoinFile): Promise<void> {
   const { Account, Note } = await api.call(model, 'GetCheckpoint', {}).catch((error: Error) => {
     if (error instanceof ApiFailure || !(error.cause instanceof Error)) throw error;

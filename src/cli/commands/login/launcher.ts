@@ -3,14 +3,14 @@
  *
  * A profile cannot name the installed program directly, because its path usually contains a version, and an
  * upgrade removes that folder. It cannot rely on PATH alone either, because IDEs and scheduled jobs often
- * have a different one. So profiles name a script at a fixed place in the user's state folder. The script
+ * have a different PATH. So profiles name a script at a fixed place in the user's state folder. The script
  * runs the first of these that exists:
  *
  * 1. the link to this program that was in PATH at the last login, which an upgrade usually redirects;
  * 2. the program that ran the last login;
  * 3. `lockholm` in the caller's PATH, unless it was found through a relative folder, because a client may run
- *    in a folder of untrusted files. The script for Windows omits this step, since cmd's search accepts
- *    those.
+ *    in a folder of untrusted files. The script for Windows omits this step, because cmd also searches
+ *    relative folders.
  *
  * Another user can recreate a recorded path that was removed from a folder such as /tmp. So on POSIX systems,
  * the script skips a recorded path unless each of its parts has a trusted owner.
@@ -27,7 +27,7 @@ const NAME = IS_WINDOWS ? 'lockholm.cmd' : 'lockholm';
 const REMOVED =
   'lockholm: The program that wrote this profile was removed or replaced. Install Lockholm, and run lockholm login with it.';
 
-/** The script has its own name, so that it cannot find itself in PATH. */
+/** Returns the script's path. The script is not named `lockholm`, so that it cannot find itself in PATH. */
 const scriptPath = (): string => statePath(IS_WINDOWS ? 'credential-process.cmd' : 'credential-process');
 
 /** Returns the value of `credential_process` that runs `lockholm` with the arguments that follow it. */
@@ -35,7 +35,8 @@ export const scriptCommand = (): string => quoteForProfile(scriptPath());
 
 /**
  * Quotes a word of `credential_process`. On Windows, clients split the line as the C runtime does, or pass it
- * to cmd. Both understand only double quotes, which neither a path nor an origin can contain.
+ * to cmd. Both understand only double quotes. Those need no escaping, because a path or a URL's origin cannot
+ * contain them.
  */
 export function quoteForProfile(word: string, isWindows = IS_WINDOWS): string {
   if (!isWindows) return quoteLinesForShell(word);
@@ -52,7 +53,7 @@ export async function saveScript(launcher = join(dirname(LAUNCHER), NAME)): Prom
 
 /**
  * Returns the IDs of the trusted owners: root, the user, and the owners of `path` and its folders. Those
- * already control the program that is running, as in an installation that several users share.
+ * users already control the program that is running, as in an installation that several users share.
  */
 async function findOwners(path: string): Promise<ReadonlySet<number>> {
   const owners = new Set([0, process.getuid?.() ?? 0]);
@@ -99,7 +100,10 @@ echo '${REMOVED}' >&2
 exit 1
 `;
 
-/** A batch file that runs another one without `call` does not continue, and exits with the other's code. */
+/**
+ * Returns the Windows script. It needs no `exit` after a match, because a batch file that runs another
+ * without `call` ends with that file's exit code.
+ */
 const batchScript = (programs: readonly string[]): string =>
   [
     '@echo off',

@@ -37,17 +37,20 @@ function profileName(prefix: string, role: string): string {
   return plain === role ? `${prefix}-${role}` : `${prefix}-${plain}-${hash('sha256', role).slice(0, 6)}`;
 }
 
+/** The roles for which to write profiles. */
 export interface Offer {
   readonly server: Server;
   readonly account: string;
   /** The names of all roles that the person has in the account. */
   readonly roles: readonly string[];
+  /** The beginning of the profiles' names. */
   readonly prefix: string;
 }
 
 /**
- * Returns the names of the roles' profiles. It also updates the server's older profiles, and removes those of
- * the account's other roles. Rejects with a Failure, and changes nothing, if another profile has such a name.
+ * Writes a profile for each role, and returns the profiles' names. It also updates the server's older
+ * profiles, and removes the profiles of roles that the user no longer has in this account. If an unrelated
+ * profile already has one of the names, it rejects with a Failure and changes nothing.
  */
 export const saveProfiles = (offer: Offer): Promise<readonly string[]> =>
   withLock('the AWS config file', () => rewriteConfig(offer));
@@ -130,8 +133,8 @@ function isUpToDate(sections: readonly string[], name: string, wanted: string | 
 }
 
 /**
- * Returns a section's comments. They survive its removal, because a trailing comment is usually about the
- * next one.
+ * Returns a section's comments. They are kept when the section is removed, because a comment at its end is
+ * usually about the next section.
  */
 const commentsIn = (section: string): string =>
   linesOf(section)

@@ -1,6 +1,7 @@
 /**
  * The OpenID Connect client of `lockholm login`, built on openid-client. That library's errors carry the
- * provider's response, including tokens, so they never leave this folder, not even as the cause of a Failure.
+ * provider's response, including the user's OAuth tokens. So they are never passed to other code, not even as
+ * the cause of a Failure.
  */
 import * as client from 'openid-client';
 import { messageOf } from '../../../base/errors.ts';
@@ -14,7 +15,7 @@ import { Failure } from '../../terminal/failure.ts';
 import type { Provider, Tokens } from './state.ts';
 
 const TIMEOUT_SECONDS = 15;
-/** The seconds by which the provider's clock may differ. The server allows the same. */
+/** The seconds by which the provider's clock may differ. The server has the same tolerance. */
 const CLOCK_TOLERANCE = 300;
 
 export type Connection = client.Configuration;
@@ -39,13 +40,14 @@ export async function connect({ issuer, clientId, clientSecret, ca }: Provider):
     .discovery(new URL(issuer), clientId, metadata, undefined, {
       [client.customFetch]: send,
       timeout: TIMEOUT_SECONDS,
-      // `send` refuses plain HTTP unless the issuer is on this machine.
+      // Allow plain HTTP in the library, because `send` refuses it unless the issuer is on this machine.
       execute: issuer.startsWith('http:') ? [client.allowInsecureRequests] : [],
     })
     .catch((error: unknown) => {
       throw isMismatch(error) ? wrongIssuer(issuer) : explain(issuer, error);
     });
-  // The library skips this check for some addresses, and the user has agreed to this issuer only.
+  // Compare the issuer again. The library skips that check for some addresses, and the user has agreed to
+  // this issuer only.
   if (connection.serverMetadata().issuer !== issuer) throw wrongIssuer(issuer);
   return connection;
 }
@@ -58,7 +60,10 @@ const wrongIssuer = (issuer: string): Failure =>
     `The provider at ${issuer} calls itself otherwise: the server's operator must correct sign-in.`,
   );
 
-/** Returns the scopes to request. Providers refuse scopes that they do not support. */
+/**
+ * Returns the scopes to request. It includes only those that the provider lists, because providers refuse
+ * other scopes.
+ */
 function scopeFor(connection: Connection): string {
   const { scopes_supported: supported = ['email', 'profile'] } = connection.serverMetadata();
   const optional = ['email', 'profile', 'groups', 'offline_access'];
@@ -107,12 +112,12 @@ export async function runFlow(
 export async function refresh(provider: Provider, refreshToken: string, old: Tokens): Promise<Tokens> {
   const { issuer } = provider;
   const connection = await connect(provider);
-  // Some providers omit claims unless the scopes are repeated.
+  // Repeat the scopes, because some providers omit claims otherwise.
   const response = await client
     .refreshTokenGrant(connection, refreshToken, { scope: old.scope })
     .catch((error: unknown) => {
       if (!isRefusal(error)) throw explain(issuer, error);
-      // The description may repeat the token.
+      // Show only the error code, because the description may contain the refresh token.
       const code = printable(error.error.slice(0, 40));
       // Only `invalid_grant` invalidates the token (RFC 6749, section 5.2). After any other error, it may
       // work again.
@@ -123,7 +128,7 @@ export async function refresh(provider: Provider, refreshToken: string, old: Tok
     });
   const tokens = tokensOf(response, old.scope);
   if (tokens === undefined) throw new LoginEnded(`${issuer} does not renew ID tokens`);
-  // OpenID Connect Core 1.0, section 12.2.
+  // The subject must not change (OpenID Connect Core 1.0, section 12.2).
   if (tokens.subject !== old.subject) throw new LoginEnded(`${issuer} has answered for another person`);
   return { ...tokens, refreshToken: tokens.refreshToken ?? refreshToken };
 }
@@ -160,7 +165,8 @@ function explain(issuer: string, error: unknown): Failure {
     return new Failure(
       `A new token of ${issuer} is not valid at ${new Date().toISOString()}: correct this machine's clock, or have the provider's corrected.`,
     );
-  // The library wraps errors of the network and of its checks, whose messages have no token.
+  // The cause's message is safe to show. The library wraps network errors and failed checks, whose messages
+  // contain no token.
   const cause = error instanceof client.ClientError && error.cause instanceof Error ? error.cause : error;
   const advice =
     (cause instanceof ConnectionError && ADVICE[cause.code]) || 'try again, or ask its administrator';

@@ -1,9 +1,9 @@
 /**
- * The `credential_process` of the profiles that `lockholm login` writes (AWS SDKs and Tools reference guide,
- * "Process credential provider"). It never opens a browser, and uses only the server and identity provider
- * that the user has confirmed.
+ * Prints temporary AWS credentials, and renews them if necessary. This is the `credential_process` of the
+ * profiles that `lockholm login` writes (AWS SDKs and Tools reference guide, "Process credential provider").
+ * It never opens a browser, and uses only the server and identity provider that the user has confirmed.
  *
- * A session ends an hour after the user's ID token was issued. So each renewal requests a new token, which
+ * A session ends an hour after the user's ID token was issued. So each renewal requests a new ID token, which
  * the provider refuses once the user is disabled there.
  */
 import type { Session } from '../../../base/aws/profiles/session.ts';
@@ -24,8 +24,8 @@ import {
 
 const MINUTE_MS = 60_000;
 /**
- * How long before its expiry a session is renewed. At 15 minutes or less, boto3 would run this before every
- * call.
+ * How long before its expiry a session is renewed. At 15 minutes or less, boto3 would run this command before
+ * every API call.
  */
 const RENEW_BEFORE_MS = 20 * MINUTE_MS;
 
@@ -70,6 +70,7 @@ async function renew(origin: string, role: string): Promise<Required<Session>> {
   if (login.tokens === undefined) throw new Failure(`You are not signed in. Run: ${command}`);
   if (arn === undefined) throw new Failure(`Your login has no role ${role}. Run: ${command}`);
   const old = login.sessions[role];
+  // The current session, if it has not expired. It is used if the renewal is not possible.
   const rest = old && old.expires > Date.now() ? old : undefined;
   try {
     const tokens = await currentTokens(login, login.tokens);
@@ -103,7 +104,7 @@ async function currentTokens(login: Login, tokens: Tokens): Promise<Tokens | und
 }
 
 /**
- * Assumes a role. The server replaces the session name with the user's. Rejects with StsRefusal or
+ * Assumes a role. The server replaces the session name with the user's name. Rejects with StsRefusal or
  * Unavailable.
  */
 export const openSession = async (server: Server, RoleArn: string, { idToken }: Tokens) =>

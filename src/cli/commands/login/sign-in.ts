@@ -1,6 +1,6 @@
 /**
- * The steps of single sign-on in `lockholm login URL`: find and confirm the identity provider, get tokens,
- * and write a profile for each role. Nothing is saved unless the user can assume a role.
+ * The steps of single sign-on in `lockholm login URL`: find and confirm the identity provider, get OpenID
+ * Connect tokens, and write a profile for each role. Nothing is saved unless the user can assume a role.
  */
 
 import { noRoleMessage } from '../../../base/aws/no-role-message.ts';
@@ -84,8 +84,9 @@ const claimsOf = (idToken: string): Record<string, unknown> =>
   JSON.parse(Buffer.from(idToken.split('.')[1] ?? '', 'base64url').toString());
 
 /**
- * Revokes the refresh token that the new login replaces. This comes first, because providers also revoke the
- * other tokens of the same browser session. If the new login fails, the earlier one lasts its hour.
+ * Revokes the refresh token that the new login replaces. This must precede the new login, because providers
+ * also revoke the other tokens of the same browser session. If the new login fails, the earlier login still
+ * works for up to an hour.
  */
 const revokeEarlier = (origin: string): Promise<void> =>
   withLock(origin, async () => {
@@ -99,11 +100,12 @@ const revokeEarlier = (origin: string): Promise<void> =>
   });
 
 /**
- * Asks the user to confirm the identity provider and client, unless they are the same as at the last login.
+ * Asks the user to confirm the identity provider and OAuth client, unless they are the same as at the last
+ * login.
  *
- * The redirect URI keeps a hostile server from using another server's client, but not with `--device`, or at
- * a provider that accepts any redirect. A changed client, or one that is already used for another server, may
- * be such an attack, so `--yes` does not accept it.
+ * A hostile server could name another server's client, and so get a token that is valid at that other server.
+ * The redirect URI normally prevents this, but not with `--device`, or at a provider that accepts any
+ * redirect. So `--yes` does not accept a client that has changed, or that is already used for another server.
  */
 async function confirmProvider(found: Discovered, earlier: Login | undefined, yes: boolean | undefined) {
   if (earlier !== undefined && isSame(found, earlier)) return;
@@ -129,8 +131,8 @@ const hasSameClient = ({ provider: a }: Parties, { provider: b }: Parties): bool
   a.issuer === b.issuer && a.clientId === b.clientId;
 
 /**
- * Whether the server and provider are unchanged. A new server has no audit log key yet, so its first one is
- * accepted.
+ * Whether the server and provider are unchanged. A new server has no key for its audit log yet, so the first
+ * key that appears does not count as a change.
  */
 const isSame = (now: Parties, earlier: Parties): boolean =>
   (earlier.server.logKey === undefined || now.server.logKey === earlier.server.logKey) &&
@@ -158,7 +160,7 @@ function showProfiles({ ca }: Server, profiles: readonly string[]): void {
   printFacts([
     [profiles.length === 1 ? 'Profile' : 'Profiles', ...profiles],
     ['Next', exportCommand('AWS_PROFILE', profiles[0] ?? '')],
-    // The SDK for JavaScript ignores ca_bundle.
+    // The AWS SDK for JavaScript ignores the profile's ca_bundle, so it needs a variable.
     ['For Node.js', ...(forNode ? [forNode, SINGLE_PROGRAMS_ONLY] : [])],
   ]);
   print(OLD_CLIENTS);

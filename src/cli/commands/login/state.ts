@@ -1,5 +1,5 @@
 /**
- * The file in which `lockholm login` saves the tokens, roles and sessions for each server. See
+ * The file in which `lockholm login` saves the OpenID Connect tokens, roles and sessions for each server. See
  * docs/internals/formats/sign-in.md#the-file-of-a-login.
  */
 import { hash } from 'node:crypto';
@@ -18,6 +18,7 @@ export interface Server {
   /** The CA of `--fingerprint`, in PEM. */
   readonly ca?: string | undefined;
   readonly region: string;
+  /** The public key that verifies the server's audit log. */
   readonly logKey?: string | undefined;
 }
 
@@ -29,7 +30,7 @@ export interface Provider {
   readonly ca?: string | undefined;
 }
 
-/** The flags that `lockholm login` without an address repeats. */
+/** The flags of the last login. `lockholm login` reuses them if it is run without a URL. */
 export interface Choices {
   readonly account?: string | undefined;
   readonly device?: boolean | undefined;
@@ -74,12 +75,12 @@ export const readLogin = (origin: string): Promise<Login | undefined> => readFil
 
 async function readFileOf(path: string): Promise<Login | undefined> {
   const login = await readState<Login>(path).catch((error: unknown) => {
-    // The cause is the parser's error, which quotes the tokens.
+    // Drop the error's cause, which is the parser's error and quotes the tokens.
     throw error instanceof Failure ? new Failure(error.message) : error;
   });
   if (login === undefined) return undefined;
   if (login?.version === 1) {
-    // Version 0.5.0 saved sessions without checking them.
+    // Drop malformed sessions, because version 0.5.0 saved sessions without checking them.
     const sessions = Object.entries(login.sessions).filter(([, each]) => areWellFormed(each.credentials));
     return { ...login, sessions: Object.fromEntries(sessions) };
   }
@@ -103,8 +104,9 @@ export const signedOut = (login: Login): Login => ({ ...login, tokens: undefined
 class Busy extends Failure {}
 
 /**
- * Runs `work` while no other command of this user holds the lock `name`, such as a server's origin. A
- * provider may replace the refresh token at each use, and then treats a second use of the old one as theft.
+ * Runs `work` while no other command of this user holds the lock `name`, such as a server's origin. Renewals
+ * need the lock, because a provider may replace the refresh token at each use, and then treats a second use
+ * of the old token as theft.
  */
 export async function withLock<T>(name: string, work: () => Promise<T>): Promise<T> {
   await createPrivateFolder(statePath('logins'));
@@ -131,7 +133,9 @@ export function loginCommand({ server, choices }: Login): string {
   return ['lockholm', 'login', server.origin, ...flags].map(quoteForShell).join(' ');
 }
 
-/** Returns the CA to trust for the server: the pinned one, or else that of AWS_CA_BUNDLE. */
+/**
+ * Returns the CA to trust for the server: the CA that a login has pinned, or else the CA in AWS_CA_BUNDLE.
+ */
 export async function trustedCa(pinned: string | undefined): Promise<string | undefined> {
   const bundle = process.env.AWS_CA_BUNDLE;
   return pinned ?? (bundle ? readFile(bundle, 'utf8') : undefined);

@@ -1,7 +1,7 @@
 /**
- * `lockholm machine add`: enrolls a host on a server. It exchanges the host's one-time code for the host's
- * pre-shared key, and adds the host to the configuration file. It does not write to the database, so any
- * custodian approval that the host needs is still required afterwards.
+ * `lockholm machine add`: enrolls a key host, HSM host or volume host on a server. It exchanges the host's
+ * one-time code for the host's pre-shared key, and adds the host to the configuration file. It does not write
+ * to the database. So if the host needs multi-party approval, that is still required afterwards.
  *
  * The arguments `off-site-backup` and `server` enroll an off-site backup machine instead: see
  * ../../off-site-backup/.
@@ -70,7 +70,10 @@ export function parseCode(text: string): MachineCode {
   );
 }
 
-/** Returns the entry of `machines` for a code. A key host's key takes the place of the seal. */
+/**
+ * Returns the entry of the setting `machines` for a code. By default, a key host's pre-shared key is stored
+ * in the folder where the seal would otherwise be.
+ */
 export function entryFor({ kind, address }: MachineCode, layout: Layout, keyFile?: string): HostEntry {
   const byDefault =
     kind === 'key-host'
@@ -81,7 +84,8 @@ export function entryFor({ kind, address }: MachineCode, layout: Layout, keyFile
 
 /**
  * Redeems the code, and stores the host's pre-shared key with mode 0600. Repeating the call succeeds, because
- * the file then already has the key. Root writes as the owner of the file's folder.
+ * the file then already has the key. If root runs the command, the file is written as the owner of its
+ * folder.
  *
  * @param replaced The host's previous entry in the configuration file, if any.
  * @throws Failure if the key cannot be stored, or the host is unreachable or refuses the code.
@@ -116,14 +120,15 @@ export async function fetchKey(code: MachineCode, keyFile: string, replaced?: Ho
 }
 
 /**
- * Returns the pre-shared keys of earlier addresses that the server may still use. The server keeps using the
- * approved address of its volume host, even after a restart, until custodians approve another. No other kind
- * of host needs that approval, so their earlier keys are discarded.
+ * Returns the pre-shared keys of earlier addresses that the server may still use. Under multi-party approval,
+ * the server keeps using the old address of its volume host, even after a restart, until the new address is
+ * approved. No other kind of host needs that approval, so their earlier keys are discarded.
  */
 async function keysToKeep(code: MachineCode, replaced: HostEntry | undefined): Promise<KeyFile['earlier']> {
   if (replaced?.kind !== 'volume-host') return new Map();
   const stored = parseKeyFile((await readKeyText(replaced.key).catch(ignoreMissing)) ?? '', VOLUME_HOST);
-  // After an interrupted run the first key is already the new one, so a key that has its address wins.
+  // Keys that are stored with an address override the file's main key. After an interrupted run, the main key
+  // already belongs to the new host.
   const keys = new Map(stored ? [[replaced.address, stored.key], ...stored.earlier] : []);
   keys.delete(addressText(code.address));
   return keys;
@@ -195,7 +200,8 @@ export function registerAdd(machine: Command): void {
       const holders = { holder, 'holder-law': holderLaw, provider, 'provider-law': providerLaw };
       if (text !== OFF_SITE_BACKUP && Object.values(holders).some((value) => value !== undefined))
         throw refusal(`--holder, --provider and their laws are only for machine add ${OFF_SITE_BACKUP}.`);
-      // The operator types these words. If a code chose the role, a hostile machine could choose any role.
+      // The operator selects the off-site roles with these words, and never with a code. Otherwise a hostile
+      // machine could choose its own role.
       if (text === OFF_SITE_BACKUP || text === 'server') {
         if ((keyFile ?? zones ?? account) !== undefined)
           throw refusal('--key-file, --zones and --account are not for an off-site backup.');
@@ -216,7 +222,7 @@ export function registerAdd(machine: Command): void {
 
 /**
  * Returns the argument, or the text on standard input if the argument is `-`. Standard input is safer: any
- * process can read another's arguments, so a compromised API process could redeem the code first.
+ * process can read another process's arguments, so a compromised API process could redeem the code first.
  */
 export async function readCodes(argument: string): Promise<string> {
   if (argument !== '-') return argument;
@@ -227,7 +233,7 @@ export async function readCodes(argument: string): Promise<string> {
   return text.trim();
 }
 
-/** The members of an entry that the user has given as flags. */
+/** The fields of a host's entry in `machines` that the user has given as flags. */
 type Given = Partial<Pick<HostEntry, 'key' | 'zones' | 'account'>>;
 
 async function printEntry(code: MachineCode, { key, ...given }: Given): Promise<void> {

@@ -15,7 +15,10 @@ import { addServerOptions, type Flags, givenFlags } from '../../program/program.
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson, quoteForShell } from '../../terminal/output.ts';
 
-/** Returns the name by which other machines probably reach one that listens at this address. */
+/**
+ * Returns the host name by which other machines probably reach this machine, given the address that it
+ * listens on.
+ */
 export const reachedHost = ({ host }: ListenAddress): string =>
   ['0.0.0.0', '::'].includes(host) ? hostname() : host;
 
@@ -23,8 +26,8 @@ const runningAddress = async (data: string): Promise<ListenAddress> =>
   listenAddress((await describeMachine(data)).Address, data);
 
 /**
- * Stores a new code in the machine's data folder, and returns it as `KIND@HOST:PORT/SECRET`. It works once,
- * within an hour. If the settings leave the port to the system, the machine must be running.
+ * Stores a new code in the machine's data folder, and returns it as `KIND@HOST:PORT/SECRET`. The code works
+ * once, within an hour. If the configured port is 0, the machine must be running.
  */
 export async function issueCode({ data, listen }: Settings, kind: KindName, host: string): Promise<string> {
   const port = listen.port || (await runningAddress(data)).port;
@@ -43,7 +46,8 @@ export function registerCode(machine: Command, settingsFor: (flags: Flags) => Se
   addServerOptions(command).action(async ({ address, json }, self) => {
     const settings = settingsFor(givenFlags(self));
     const kind = requireKindWithCodes(settings);
-    // A host that was started with flags may listen on another address than the configured one.
+    // Prefer the running host's address, because a host that was started with flags may not listen on the
+    // configured address.
     const listen = await runningAddress(settings.data).catch((error: unknown) => {
       if (settings.as === 'server') throw error;
       return settings.listen;
@@ -73,6 +77,7 @@ export const commandWithCode = (code: string, words: string): string =>
  * from the data folder, because a host that was started with flags has no setting `as`.
  */
 function requireKindWithCodes({ as, data }: Settings): KindName {
+  // The kind of host that has used the data folder.
   const user = findFolderUser(data);
   const kind = kindNames.find((name) => machineKinds[name].link === user && [name, 'server'].includes(as));
   if (kind === undefined)

@@ -23,8 +23,8 @@ import { parseTime } from '../audit/filter.ts';
 import { showUses } from './uses.ts';
 
 /**
- * Registers the command. `hidden` is for its former name, which still works because the command is used in
- * emergencies.
+ * Registers the command. `hidden` is true for its former name, `key cut-off`, which still works because the
+ * command is used in emergencies.
  */
 export function registerCutOff(
   parent: Command,
@@ -80,6 +80,7 @@ const cutOff = (settings: Settings): Promise<CutOff> =>
     return cutOffWhileStopped(settings, error);
   });
 
+/** Reads the record of key usage from the running key host, or from its files if it is stopped. */
 const readUses = ({ data }: Settings, question: UseQuestion): Promise<UseReport> =>
   callKeyHost(data, 'DescribeUses', question).catch(async (error: unknown) => {
     if (error instanceof OperatorFailure || !existsSync(useRecordPath(data))) throw error;

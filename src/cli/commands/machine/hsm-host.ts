@@ -22,7 +22,10 @@ import {
   type RecoveryOptions,
 } from './tenant/options.ts';
 
-/** The caller supplies `start`, which starts the HSM host. Its errors are shown to the user. */
+/**
+ * The server functions that this command needs, which main.ts supplies. Errors of `start` are shown to the
+ * user.
+ */
 export interface HsmHostParts {
   readonly flags: readonly ServeFlag[];
   /** Reads the data folder that the flags name, and changes nothing. */
@@ -32,6 +35,7 @@ export interface HsmHostParts {
 
 type Options = AddOptions & RecoveryOptions;
 
+/** The settings that the command takes as flags. */
 const KEYS = ['data', 'seal', 'listen', 'devices'];
 
 /** Registers `hsm host`, which the systemd units of earlier releases still run. */
@@ -85,7 +89,8 @@ async function run(
   const target = await chooseBackupTarget(options, folder, replacement?.recoveryKeyFile);
   const served = await start(given, target);
   const { version, address, data, sealBesideData, stopped } = served;
-  // A service stays registered even without HSMs, because removing it would lose its declared provider.
+  // `hasHadHsms` keeps the host registered after a failure. Set it for a service even without HSMs, because
+  // removing the host would lose its declared hosting provider.
   const host = { ...served, hasHadHsms: served.hasHadHsms || isService };
   const use =
     api === undefined

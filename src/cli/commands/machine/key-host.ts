@@ -8,12 +8,16 @@ import { type Flags, givenFlags } from '../../program/program.ts';
 import { print } from '../../terminal/output.ts';
 import { addSettingFlags, howToEnroll, type ServeFlag } from '../serve.ts';
 
-/** The caller supplies `start`, which starts the key host. Its errors are shown to the user. */
+/**
+ * The server functions that this command needs, which main.ts supplies. Errors of `start` are shown to the
+ * user.
+ */
 export interface KeyHostParts {
   readonly flags: readonly ServeFlag[];
   start(flags: Flags): Promise<ServedKeys>;
 }
 
+/** The settings that the command takes as flags. */
 const KEYS = ['data', 'listen', 'key-host-allow', 'key-host-key', 'seal', 'seal-command', 'seal-pkcs11'];
 
 /** Runs a key host until it is stopped. */
@@ -26,7 +30,7 @@ export async function runKeyHost({ start }: KeyHostParts, flags: Flags): Promise
   await stopped;
 }
 
-/** Registers `key host`, which the units of version 0.4.0 run. */
+/** Registers `key host`, which the systemd units of version 0.4.0 still run. */
 export function registerKeyHost(key: Command, parts: KeyHostParts): void {
   const command = key
     .command('host', { hidden: true })

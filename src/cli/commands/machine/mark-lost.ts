@@ -1,6 +1,9 @@
 /**
- * `lockholm machine mark-lost`: marks a host as permanently lost, so that it can be replaced. Each kind of
- * host has its own operation, with its own checks and approvals: docs/internals/decisions/machines.md.
+ * `lockholm machine mark-lost`: marks an HSM host or volume host as permanently lost, so that it can be
+ * replaced. Each kind of host has its own operation, with its own checks and approvals:
+ * docs/internals/decisions/machines.md.
+ *
+ * The API uses the older term "give up" for this.
  */
 
 import type { Command } from 'commander';
@@ -69,7 +72,8 @@ async function markLostAsOperator(name: string, options: Options): Promise<void>
   const { title, loss } = machineKinds[Kind];
   const giveUp = byOperator[Kind];
   if (giveUp === null) throw new Failure(`The operator cannot mark this ${title} as lost.`, EXIT_USAGE);
-  // The operations find a host by name or kind, so repeating one would mark the replacement as lost.
+  // Do nothing if the host is already marked. The operations find a host by its name or kind, so repeating
+  // the call would mark its replacement as lost.
   if (State === 'given-up' || State === 'replaced')
     return options.json ? printJson(machine) : print(`${MachineId} is ${State.replace('-', ' ')} already.`);
   printNotice(`${MachineId} is the server’s ${title}. ${loss}`);
@@ -82,6 +86,7 @@ async function markHsmHostLost({ MachineId, Names, Connected }: ListedMachine, o
   const Host = Names.at(-1) ?? MachineId;
   const { Effects } = await callOperator(data, 'GiveUpHsmHost', { Host, DryRun: true });
   if (options.request) printNotice(Effects.join('\n'));
+  // With `--request`, only write a request for multi-party approval.
   if (await writeRequest(data, 'GiveUpHsmHost', { Host }, options)) return;
   await confirm(Effects, 'Mark it as lost?', yes);
   const result = await callOperator(data, 'GiveUpHsmHost', { Host });
@@ -95,7 +100,8 @@ async function markVolumeHostLost(machine: ListedMachine, options: Options): Pro
   const described = await callOperator(data, 'DescribeVolumeHost', {});
   const { GivenUp, Effects, Disks } = described;
   if (!GivenUp) {
-    // The operation would apply to the host that has the volumes, which is a different host.
+    // Refuse a host that has never had volumes. The operation would apply to another host, the one that has
+    // them.
     if (isOnlyInSettings(machine))
       throw new Failure(
         `${machine.MachineId} has no volumes. If their host is lost: lockholm machine mark-lost volume-host`,

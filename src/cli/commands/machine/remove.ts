@@ -52,7 +52,8 @@ async function removeFromSettings(name: string, { data, config: flag, json }: Op
     throw new Failure(
       `The machine has HSMs (${Hsms}), which their tenants must delete first. If it is permanently lost: lockholm machine mark-lost ${MachineId}`,
     );
-  // The configuration file identifies a host only by its name, which a replacement may now have.
+  // Refuse if a replacement now has the same name, because the configuration file identifies a host only by
+  // its name.
   const heir = (await readRegister(data)).find(
     (each) =>
       each.Kind === Kind &&

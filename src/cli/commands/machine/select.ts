@@ -23,8 +23,9 @@ export const MACHINE_ARGUMENT = [
 ] as const;
 
 /**
- * Whether a command uses a tenant's API instead of the operator's socket. `name` is its argument.
- * AWS's variables count only where no server runs, because an operator's shell may have them too.
+ * Whether a command uses a tenant's API instead of the operator's socket. `name` is the command's argument.
+ * AWS's environment variables select a tenant only if no server runs here, because an operator's shell may
+ * have them too.
  */
 export async function isTenant({ profile, endpointUrl, data }: TaskOptions, name = ''): Promise<boolean> {
   if ((profile ?? endpointUrl) !== undefined || name.startsWith(TENANT_MACHINE_PREFIX)) return true;
@@ -43,6 +44,7 @@ export async function readRegister(data: string): Promise<readonly ListedMachine
   return Machines;
 }
 
+/** An operation that only some kinds of host support. `giveUp` marks a host as lost. */
 type Ability = 'giveUp' | 'remove';
 
 /**
@@ -78,11 +80,12 @@ export const isOnlyInSettings = ({ Kind, MachineId, Names }: ListedMachine): boo
 
 /**
  * Returns the host that `name` identifies. A replacement may have the same name as the host that it replaces.
- * A disconnected host is therefore preferred, then a connected one, and then one that is no longer in use.
+ * So it prefers a disconnected host, then a connected host, and then a host that is no longer in use.
  */
 function choose(all: readonly ListedMachine[], name: string): ListedMachine {
   const named = all.filter(({ Kind, MachineId, Names }) => [Kind, MachineId, ...Names].includes(name));
-  // A tenant chooses its machine's address, so that must not make a name of the operator ambiguous.
+  // Consider only the operator's hosts. A tenant chooses its own host's address, and could otherwise make a
+  // name ambiguous.
   const own = named.filter(({ Owner }) => Owner === 'operator');
   const inState = (state: ListedMachine['State']) => own.filter(({ State }) => State === state);
   const silent = inState('not-connected');
@@ -105,7 +108,10 @@ function choose(all: readonly ListedMachine[], name: string): ListedMachine {
   return machine;
 }
 
-/** Returns the account's machine that `name` means, with the same preferences as for the operator's. */
+/**
+ * Returns the account's HSM host that `name` identifies. It prefers a disconnected host, then a connected
+ * host, and then a host that was marked as lost.
+ */
 export async function selectTenantMachine(api: ApiClient, name: string): Promise<HsmMachine> {
   const { Machines } = await api.call(model, 'ListHsmMachines', {});
   const named = Machines.filter(({ MachineId, Address }) =>

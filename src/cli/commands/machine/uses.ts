@@ -10,8 +10,8 @@ import { print, printTable } from '../../terminal/output.ts';
 const MAX_ROWS = 40;
 
 export function showUses({ Keys, RecordProblem }: UseReport, { Since, Key }: UseQuestion): void {
-  // Signing keys come first, oldest first, so keys that an attacker created cannot push them out of the
-  // table.
+  // Sort signing and MAC keys first, and keep the order by age among them. Keys that an attacker created then
+  // cannot push them out of the table.
   const shown = Keys.toSorted((a, b) => Number(signs(b)) - Number(signs(a))).slice(0, MAX_ROWS);
   const period = Since === undefined ? '' : ` since ${new Date(Since).toISOString()}`;
   print(`Uses of keys${period}, by this key host’s own record:`);

@@ -8,12 +8,16 @@ import { Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';
 import { addSettingFlags, howToEnroll, type ServeFlag } from '../serve.ts';
 
-/** The caller supplies `start`, which starts the volume host. Its errors are shown to the user. */
+/**
+ * The server functions that this command needs, which main.ts supplies. Errors of `start` are shown to the
+ * user.
+ */
 export interface VolumeHostParts {
   readonly flags: readonly ServeFlag[];
   start(flags: Flags): Promise<ServedVolumes>;
 }
 
+/** The settings that the command takes as flags. */
 const KEYS = ['data', 'listen', 'volume-listen'];
 
 /** Runs a volume host until it is stopped. */
@@ -27,7 +31,7 @@ export async function runVolumeHost({ start }: VolumeHostParts, flags: Flags): P
   if (problem !== undefined) throw new Failure(problem);
 }
 
-/** Registers `volume host`, which the units of version 0.4.0 run. */
+/** Registers `volume host`, which the systemd units of version 0.4.0 still run. */
 export function registerVolumeHost(volume: Command, parts: VolumeHostParts): void {
   const command = volume
     .command('host', { hidden: true })

@@ -1,7 +1,9 @@
 /**
  * Applies the steps of a migration plan to the destination. A step writes one item, such as a user, a key or
- * a bucket policy. The item's migration record is stored before and after the write, so that a later run can
- * resume an interrupted step.
+ * a bucket policy. The destination keeps a *record* of each item's migration state. That record is stored
+ * before and after the write, so that a later run can resume an interrupted step.
+ *
+ * In names, `here` means the destination.
  */
 import type { Report } from './contract.ts';
 import { acceptanceOf, type Decision } from './decisions.ts';
@@ -54,15 +56,16 @@ export class Applier {
   }
 
   /**
-   * Returns whether a key or bucket that should be closed to applications may still be open after the early
-   * steps. Either closing it failed, or it was not tried because a policy could not be read. Such a resource
-   * must receive no data.
+   * Returns whether a key or bucket that should be closed to applications may still be accessible to them
+   * after the steps that precede the copying of data. That is the case if closing it failed, or it was not
+   * tried because a policy could not be read. Such a resource must receive no data.
    */
   mayBeOpen(arn: string): boolean {
     const { steps, here, records, phases } = this.#plan;
     const policy = `${arn}#policy`;
     if (phases.cutOver.has(arn) || records.get(arn)?.state === 'kept') return false;
-    // A resource is closed when it is created.
+    // A resource that is new, or that has the migration's restrictive policy, is closed. New resources are
+    // created closed.
     if (!here.items.has(arn) || hasInterimPolicy(here.items.get(policy))) return false;
     const closing = steps
       .filter(({ stage, verdict }) => stage === 'early' && verdict === 'write')
@@ -113,8 +116,8 @@ export class Applier {
     if (this.#missing.has(ownerOf(item) ?? '')) return false;
     const before = digestOf(present?.value);
     const record = records.get(item.name);
-    // A Block Public Access setting that the account already had must not be recorded as a copy, because a
-    // later run could remove a copy.
+    // Record a Block Public Access setting that the account already had as `kept`. If it were recorded as a
+    // copy from the source, a later run could remove it.
     const isOwnBlock = item.kind === 'account-block' && item.value !== undefined && record?.state !== 'begun';
     const isKept = verdict === 'taken' || record?.state === 'kept' || isOwnBlock;
     if (verdict === 'record' || verdict === 'taken')

@@ -36,6 +36,7 @@ export interface Problem {
 
 export type Report = (problem: Problem) => void;
 
+/** Counts of object versions, delete markers (`markers`) and their bytes. */
 export interface Totals {
   versions: number;
   markers: number;
@@ -46,7 +47,7 @@ export interface Totals {
 
 /** Looks for KMS blobs in objects. */
 export interface Scanner {
-  /** The most bytes that `scan` needs from the start of an object. */
+  /** The maximum number of bytes that `scan` needs from the start of an object. */
   readonly limit: number;
   /**
    * Adopts the blobs in an object's first bytes and in its user metadata.
@@ -76,7 +77,8 @@ export interface CopyJob {
   /** The source's name: `aws`, or its host and port. */
   readonly source: string;
   /**
-   * Whether the source is a Lockholm server. Its list of each version's earlier sources is then copied too.
+   * Whether the source is a Lockholm server. Such a server records where each version was migrated from, and
+   * that history is copied too.
    */
   readonly isSourceLockholm: boolean;
   /**
@@ -86,7 +88,10 @@ export interface CopyJob {
   keyFor(sourceKeyArn: string): string | undefined;
   /** Whether noncurrent versions in an archive storage class are left out, even if they are restored. */
   readonly skipsArchived?: boolean;
-  /** The most copies that the job may delete because the source has deleted them. The default is none. */
+  /**
+   * The maximum number of copies that the job may delete because the source has deleted them. The default is
+   * 0.
+   */
   readonly maxDeletions?: number;
   /**
    * The details to compare and update on versions that were copied earlier. Each costs requests per version.
@@ -95,7 +100,8 @@ export interface CopyJob {
   /** Whether the destination's bucket existed before the migration, and so may have objects of its own. */
   readonly isSharedBucket?: boolean;
   /**
-   * Whether the destination's bucket is cut over. Differences in details are then reported, and not updated.
+   * Whether the destination's bucket is cut over, that is, already in use by applications. Differences in
+   * details are then reported, and not updated.
    */
   readonly isCutOver?: boolean;
   /** Called after the tags, the legal hold or the retention period of an earlier copy are updated. */
@@ -108,8 +114,8 @@ export interface CopyJob {
   /** Called after each version or delete marker is copied. */
   onCopied(copied: { key: string; sourceVersion: string; version: string; bytes: number }): void;
   /**
-   * Called repeatedly while writes wait for the destination's backup. Without this callback, writes do not
-   * wait.
+   * Called repeatedly while writes wait for the destination's backup to catch up. Without this callback,
+   * writes do not wait.
    */
   onPause?(reason: string): void;
   readonly signal: AbortSignal;
@@ -123,7 +129,7 @@ export interface AdoptJob {
   readonly regions: readonly string[];
   /** Returns the ARN that a source key has at the destination, or undefined if the key was not migrated. */
   keyFor(sourceKeyArn: string): string | undefined;
-  /** The encryption contexts to try, after the empty one, for files that do not store theirs. */
+  /** The encryption contexts to try, after the empty context, for files that do not store their context. */
   readonly contexts: readonly Readonly<Record<string, string>>[];
   readonly lockholm: CallLockholm;
   readonly report: Report;

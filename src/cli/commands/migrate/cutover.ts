@@ -2,6 +2,9 @@
  * The last stage of `lockholm migrate --cutover`. Until the cutover, the migrated keys and buckets are
  * mirrors that only the migrating user can access. The cutover opens them to applications by setting their
  * real policies, and ends their mirroring.
+ *
+ * The destination keeps *records* of the migration, including each resource's state: `mirror`, `opening` or
+ * `open`.
  */
 import type { Applier } from './apply.ts';
 import { comparisonOf, keyUsesOf } from './data.ts';
@@ -29,7 +32,7 @@ export function checkCutover(plan: Plan, isComparing: boolean, note: Note): void
   const opening = new Set(mirrored.map(({ arn }) => arn));
   for (const { arn } of mirrored.filter(({ kind }) => kind === 'bucket')) {
     if (!isComparing) note('details-compared', `${arn}: ${records.getText(comparisonOf(arn)) ?? 'never'}`);
-    // Keys of other accounts have no record, and are skipped. So is a key that the source has deleted: it can
+    // Skip keys of other accounts, which have no record. Also skip a key that the source has deleted: it can
     // never be selected, and its objects are unreadable on both sides.
     for (const key of records.namesAfter(keyUsesOf(arn)))
       if (records.has(key) && !opening.has(key) && !phases.cutOver.has(key) && !plan.isKeyDeleted(key))
@@ -49,8 +52,9 @@ export async function settleCutovers({ records, phases }: Plan, note: Note): Pro
 }
 
 /**
- * Opens the buckets, and then the keys. The caller MUST have found no difference and no open decision. Each
- * failure is reported. Returns the ARNs of the resources that were opened.
+ * Opens the buckets, and then the keys. The caller MUST have found no difference between the two sides, and
+ * no question that the user must still answer. Each failure is reported. Returns the ARNs of the resources
+ * that were opened.
  */
 export async function openResources(
   plan: Plan,
@@ -75,7 +79,8 @@ export async function openResources(
     const steps = stepsOf.get(arn) ?? [];
     for (const step of steps) await applier.take(step);
     if (!steps.some(({ item }) => applier.isMissing(item.name))) return record(arn, 'open');
-    // The next run mirrors the bucket again, so remove its lifecycle rules before they expire any objects.
+    // The bucket could not be opened, so the next run mirrors it again. Remove its lifecycle rules before
+    // they expire any objects.
     for (const step of steps)
       if (step.item.kind === 'lifecycle' && step.item.value) await applier.take(closingOf(step, migrator));
     return false;
@@ -91,8 +96,8 @@ export async function openResources(
     if (hasFailed) note('waiting', `${arn}#policy, for the buckets`);
     else if (await open(arn)) opened.push(arn);
   }
-  // An open key or bucket implies that the identities are cut over. If none is selected, record that
-  // explicitly.
+  // Record the cutover of the users and roles explicitly if no key or bucket is selected. Otherwise the
+  // record of an open key or bucket implies it.
   if (mirrored.length === 0) await record(IDENTITIES_CUTOVER, 'open');
   return opened;
 }

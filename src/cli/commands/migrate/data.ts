@@ -1,6 +1,10 @@
 /**
  * Runs the data stages of a migration: it counts, copies and compares the objects of the selected buckets,
  * and adopts the source's KMS ciphertexts so that they decrypt at the destination.
+ *
+ * Until its *cutover*, a bucket is a mirror of the source that applications cannot use. A *decision* is a
+ * question that the user must accept explicitly, by its ID. *Records* are the migration's state, which the
+ * destination stores. The *details* of a version are its tags, locks and ACL.
  */
 
 import { closeSync, openSync, writeFileSync } from 'node:fs';
@@ -63,10 +67,14 @@ export const comparisonOf = (bucketArn: string): string => `${bucketArn}#compare
 export class DataMover {
   /** The buckets that are mirrored. */
   readonly buckets: readonly Item[];
-  /** The selected buckets that an earlier run has cut over, without those that were deleted here. */
+  /**
+   * The selected buckets that an earlier run has cut over, without those that were deleted at the
+   * destination.
+   */
   readonly cutOver: readonly Item[];
   /** The numbers of versions and delete markers that the plan deletes, by the ARN of their bucket. */
   readonly toDelete = new Map<string, number>();
+  /** The number of copies that this run has deleted. */
   deleted = 0;
   /** The number of updates to the tags and locks of earlier copies. */
   updated = 0;
@@ -75,6 +83,7 @@ export class DataMover {
   readonly decisions: Decision[] = [];
   /** The ids of the decisions that the user has accepted in this run. */
   readonly #accepted: Set<string>;
+  /** The accounts of `--keep-account`, whose keys have the same ARNs at the destination. */
   readonly #keptAccounts: readonly string[];
   readonly #sides: Sides;
   readonly #plan: Plan;
@@ -112,12 +121,15 @@ export class DataMover {
     });
   }
 
-  /** The number of blobs that were adopted, by the ARN of their key. */
+  /** The number of KMS ciphertexts that were adopted, by the ARN of their key. */
   get adopted(): ReadonlyMap<string, number> {
     return this.#adopter.counts;
   }
 
-  /** Forgets the keys that could not be created or closed, so that nothing is encrypted under them. */
+  /**
+   * Forgets the keys that could not be created, or closed to applications, so that nothing is encrypted under
+   * them.
+   */
   dropKeys(isMissing: (arn: string) => boolean): void {
     for (const [sourceArn, arn] of this.#keys) if (isMissing(arn)) this.#keys.delete(sourceArn);
   }
@@ -139,18 +151,22 @@ export class DataMover {
     return totals;
   }
 
-  /** Accepts each of `decisions` that is not in `open`. */
+  /** Accepts all of this mover's decisions, except those that are still unanswered (`open`). */
   acceptAllBut(open: readonly Decision[]): void {
     for (const decision of this.decisions) if (!open.includes(decision)) this.#accepted.add(decision.id);
   }
 
-  /** Returns how many copies a run may delete without a decision. */
+  /**
+   * Returns how many copies a run may delete without a decision: half of them, or none if version 0.5.0 began
+   * to copy the bucket.
+   */
   #routineDeletions({ arn }: Item, { copies }: Survey): number {
     return this.#plan.records.get(arn)?.isMirror === false ? 0 : Math.floor(copies / 2);
   }
 
   /**
-   * Returns how many copies this run may delete. The limit also applies to deletions made after the survey.
+   * Returns how many copies this run may delete. The limit also applies to deletions that the source makes
+   * after the survey.
    */
   #maxDeletions(bucket: Item): number {
     const survey = this.#surveys.get(bucket);
@@ -273,7 +289,8 @@ export class DataMover {
       source: from.name,
       isSourceLockholm: from.isLockholm,
       keyFor: (name) => {
-        // A store such as MinIO has encryption keys, but no KMS API through which to migrate them.
+        // A source without an AWS identity, such as MinIO, has no KMS API through which to migrate its keys.
+        // Use the AWS managed key instead.
         if (from.identity === undefined) {
           this.#report(problemOf('store-key', name));
           return 'aws/s3';

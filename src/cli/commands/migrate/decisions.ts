@@ -21,8 +21,8 @@ export interface Decision {
 const ID_LENGTH = 16;
 
 /**
- * Creates a decision. The id covers `subject`, `text` and `about`, and the server stores accepted ids, so
- * rewording a text discards the stored answers.
+ * Creates a decision. Its ID is a hash of `subject`, `text` and `about`. The server stores the accepted IDs,
+ * so rewording a text discards the stored answers.
  */
 export const newDecision = (subject: string, text: string, about: unknown, isStop = true): Decision => ({
   id: digestOf({ subject, text, about }).slice(0, ID_LENGTH),

@@ -1,6 +1,9 @@
 /**
  * Translates the items of a migration's source (users, keys, bucket settings and so on) into the desired
  * items: those that the destination should have, with its own ARNs and translated policies.
+ *
+ * An *interim policy* denies access to everyone but the migrating user, and so keeps a resource *closed*. In
+ * names, `here` means the destination.
  */
 
 import type { ServerSideEncryptionRule } from '@aws-sdk/client-s3';
@@ -39,12 +42,15 @@ import type { Identity } from './sides.ts';
 export interface DesiredState {
   /** The item, with the destination's names. */
   readonly item: Item;
-  /** The name and the digest of the item at the source. */
+  /** The item's name at the source. `source` is a hash of its value there. */
   readonly sourceName: string;
   readonly source: string;
-  /** The item's policies that cannot be translated. In `item`, a restrictive interim policy replaces each. */
+  /**
+   * The item's policies that cannot be translated. In `item`, a restrictive interim policy replaces each of
+   * them.
+   */
   readonly proposals: readonly Proposal[];
-  /** Whether the user has supplied one of the item's policies. */
+  /** Whether the user has supplied one of the item's policies with `--policies`. */
   readonly isSupplied: boolean;
 }
 
@@ -52,12 +58,15 @@ export interface DesiredScope extends Translation {
   readonly source: Inventory;
   /** The source ARNs of the identities to migrate. */
   readonly chosen: ReadonlySet<string>;
+  /** The user or role that runs the migration at the destination. */
   readonly migrator: Identity;
+  /** Whether `--key-store` was given. */
   readonly hasKeyStore: boolean;
-  /** The keys that this server has, by ARN. */
+  /** The KMS keys that the destination has, by ARN. */
   readonly keysHere: Inventory['keys'];
   /** The value of `--policies`. */
   readonly policyFolder: string | undefined;
+  /** Adds a question that the user must accept before the run can continue. */
   stop(decision: Decision): void;
 }
 
@@ -73,7 +82,8 @@ class ItemPolicies {
 
   /**
    * Returns the translation of a policy, or undefined if no statement is left. If the policy cannot be
-   * translated, returns the one that the user has supplied, or else `interim`, which keeps the item closed.
+   * translated, returns the policy that the user has supplied, or else `interim`, which keeps the item
+   * closed.
    */
   choose(subject: string, original: PolicyJson | undefined, interim: PolicyJson): PolicyJson | undefined {
     if (original === undefined) return undefined;
@@ -104,12 +114,14 @@ export function findDesired(scope: DesiredScope): readonly DesiredState[] {
     if (item.kind === 'alias') return keys.has(item.value ?? '');
     return !source.keys.has(item.arn) || keys.has(item.arn);
   };
+  // A key that is not symmetric gets an item that checks that its original material was imported.
   const materials = [...keys].flatMap((arn): Item[] =>
     isSymmetric(source.keys.get(arn) ?? {})
       ? []
       : [{ kind: 'material', arn, name: `${arn}#material`, region: arn.split(':')[3], value: true }],
   );
-  // If a store has no bucket policies, the cutover must still remove the interim policy.
+  // Add an empty policy item if the source has no bucket policies, so that the cutover still removes the
+  // interim policy.
   const absentPolicies = ofKind(source.items.values(), 'bucket').flatMap(({ arn, region }): Item[] => {
     const name = `${arn}#policy`;
     const isKnown = source.items.has(name) || source.unread.has(name);
@@ -140,7 +152,9 @@ function isInKeyStore(arn: string, scope: DesiredScope): boolean {
     : scope.hasKeyStore && !scope.source.keys.get(arn)?.MultiRegion;
 }
 
-/** Whether a key can be migrated. An asymmetric or HMAC key can only if its material was imported. */
+/**
+ * Whether a key can be migrated. An asymmetric or HMAC key can be migrated only if its material was imported.
+ */
 function canMove(arn: string, scope: DesiredScope): boolean {
   const { source, note, hasKeyStore } = scope;
   const key = source.keys.get(arn) ?? { KeyId: arn };
@@ -294,7 +308,10 @@ function translateEncryption(
   return withKey();
 }
 
-/** Returns whether a Deny may cover the action, unless it only demands TLS or encryption. */
+/**
+ * Returns whether the policy has a Deny that may cover the action. A Deny that only demands TLS or encryption
+ * is ignored.
+ */
 const mayDeny = (policy: PolicyJson | undefined, action: string): boolean =>
   statementsOf(policy).some((statement) => {
     const keys = Object.values(isObject(statement.Condition) ? statement.Condition : {}).flatMap((tests) =>

@@ -56,7 +56,10 @@ export function isFinalResponse(error: unknown): boolean {
   return typeof status === 'number' && status !== 408 && (status < 500 || status === 501);
 }
 
-/** Returns an error's code and the beginning of its message, which a hostile source may have chosen. */
+/**
+ * Returns an error's code and the beginning of its message. The text is shortened and escaped, because a
+ * hostile source may have chosen it.
+ */
 export const describeError = (error: unknown): string =>
   printable(`${errorName(error)}: ${messageOf(error).split('\n', 1)[0]?.slice(0, MAX_MESSAGE_LENGTH)}`);
 
@@ -79,7 +82,7 @@ export function throwIfFatal(error: unknown, side: string): void {
   if (isNetworkError(name))
     throw fail(`The server of ${side} cannot be reached (${name}). Check its endpoint_url and the network`);
   if (statusOf(error) === 507) throw fail(`The server of ${side} has no disk space left. Free some`);
-  // Otherwise, every remaining item would be retried for minutes.
+  // End the run after an outage, or every remaining item would be retried for minutes.
   if (isOutage(error))
     throw fail(`The server of ${side} is unavailable or overloaded (${describeError(error)}). Wait`);
 }

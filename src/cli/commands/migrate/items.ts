@@ -54,7 +54,7 @@ export interface Values {
   'key-tags': Tags;
   /** The ARN of the alias's target key. */
   alias: string;
-  /** The key has the same material on both sides. */
+  /** The key has the same material at the source and the destination. */
   material: true;
   /** The rotation period in days. */
   rotation: number;
@@ -70,6 +70,7 @@ export interface Values {
   'bucket-tags': Tags;
   cors: s3.CORSRule[];
   retention: s3.DefaultRetention;
+  /** The bucket's versioning is suspended. */
   suspension: true;
   'bucket-policy': PolicyJson;
   lifecycle: s3.LifecycleRule[];
@@ -88,7 +89,8 @@ export interface ItemOf<K extends Kind> {
   /** The value, or undefined if the resource has no such setting. */
   readonly value: Values[K] | undefined;
   /**
-   * The name of the listing that found the item. If a complete listing lacks the item, the item was deleted.
+   * The name of the listing that found the item, such as that of all buckets. If a complete listing lacks the
+   * item, the item was deleted.
    */
   readonly listing?: string;
   /** The names of the items that must be in place first, in addition to the item's own resource. */
@@ -110,10 +112,11 @@ export const lastPartOf = (arn: string): string =>
 
 /**
  * Returns a short hash that is equal for equivalent values. A server may return a policy in a different form
- * than it was given: in another order, with a list of one as a string, or with `"*"` as `{"AWS": "*"}`.
+ * than it was given: in another order, with a one-element list as a string, or with `"*"` as `{"AWS": "*"}`.
  */
 export const digestOf = (value: unknown): string => hash('sha256', normalForm(value), 'hex').slice(0, 32);
 
+/** The hash of a value that does not exist. */
 export const ABSENT = digestOf(undefined);
 
 function normalForm(value: unknown): string {

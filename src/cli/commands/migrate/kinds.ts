@@ -11,7 +11,10 @@ export interface Traits {
   readonly plural?: string;
   /** The item is written after the objects are copied. */
   readonly isLate?: true;
-  /** The item takes several writes, and its value does not show whether they were interrupted. */
+  /**
+   * The item takes several writes, and its value at the destination does not show whether they were
+   * interrupted.
+   */
   readonly isStepwise?: true;
   /** The item is written only by the cutover, which opens its resource to applications. */
   readonly opens?: true;
@@ -24,8 +27,8 @@ export interface Traits {
 /**
  * The kinds, in the order in which items are written. The account's Block Public Access setting comes first.
  * A resource's own policy opens the resource and may lock out the migrating user, so it is written after the
- * resource's other items. Keys open after all buckets, because the next run needs the keys of any bucket that
- * stays closed.
+ * resource's other items. Key policies come after all bucket policies. If a bucket cannot be opened, the next
+ * run still needs access to that bucket's keys.
  */
 export const kinds: Readonly<Record<Kind, Traits>> = {
   'account-block': {},

@@ -1,6 +1,8 @@
 /**
  * Determines the phase of each key and bucket in a migration. A resource is first a mirror, which follows the
  * source and is closed to applications. After its cutover, it is open and no longer follows the source.
+ *
+ * The destination stores *records* of the migration's progress. In names, `here` means the destination.
  */
 import type { Item } from './items.ts';
 import { hasInterimPolicy, kinds } from './kinds.ts';
@@ -30,8 +32,9 @@ export interface Phases {
 }
 
 /**
- * Returns the phases of the selected resources. A cutover sets a resource's policy last, so the policy shows
- * whether an interrupted cutover, or a run of version 0.5.0, has opened the resource.
+ * Returns the phases of the selected resources. A cutover sets a resource's policy last, which replaces a
+ * restrictive *interim policy*. So the policy shows whether an interrupted cutover, or a run of version
+ * 0.5.0, has opened the resource.
  */
 export function findPhases(
   selected: readonly Item[],
@@ -50,8 +53,8 @@ export function findPhases(
     const policy = `${arn}#policy`;
     if (record.state === 'kept') cutOver.add(arn);
     else if ([arn, policy, listing].some((name) => here.unread.has(name))) {
-      // The read may be denied by the resource's real policy. The interim policy would have allowed the user
-      // who began the cutover, so a denial for that user shows that the real policy is set.
+      // The policy cannot be read, perhaps because the resource's real policy denies that. The interim policy
+      // allows the user who began the cutover, so a denial for that user shows that the real policy is set.
       const isOpener = isOpening && records.getText(openerOf(arn)) === migratorIdOf(migrator);
       const isDenied = isOpener && (here.denied.has(arn) || here.denied.has(policy));
       const state = records.get(policy)?.state;

@@ -1,6 +1,6 @@
 /**
  * Adds notes to a migration plan: what the run leaves out, which policies need editing, and which access
- * exists at the destination but not at the source.
+ * exists at the destination but not at the source. In names, `here` means the destination.
  */
 import { isObject } from '../../../base/text/json.ts';
 import { admitsMigrator, type DesiredScope, type DesiredState } from './desired-state.ts';
@@ -72,7 +72,7 @@ export function noteServiceRoles(steps: readonly Step[], note: Note): void {
 
 /**
  * Reports the key policies that will prevent later runs from using their keys. `outside` has the ARNs of the
- * source's buckets that are neither selected nor cut over.
+ * source's buckets that are neither selected nor cut over (already opened to applications).
  */
 export function noteKeyPolicies(
   steps: readonly Step[],

@@ -2,6 +2,10 @@
  * Builds the plan of a `lockholm migrate` run. It reads the configuration of the source and of the
  * destination (`here`) as items, translates the source's items, and decides what to do with each. Neither
  * account is changed.
+ *
+ * An *item* is a resource or one of its settings. *Records* are the migration's state, which the destination
+ * stores. Keys and buckets stay closed to applications until their *cutover*. A *stop* is a question that the
+ * user must accept before the run can continue.
  */
 
 import { Failure } from '../../terminal/failure.ts';
@@ -105,12 +109,13 @@ export async function makePlan(
   const hereScope: ReadScope = {
     identity: from.identity && to.identity,
     regions: [],
-    // Only these Regions matter, and this server may serve no others.
+    // Read only the Regions that have relevant keys, because the destination may not serve other Regions.
     keyRegions: keyRegions.filter((region) => hasKeys(source, region) || records.hasKeysIn(region)),
     isSelected: ({ arn }) => !unselected.has(arn) && (atSource.has(arn) || records.has(arn)),
   };
   const { inventory: here } = await readAccount(to, hereScope);
-  // Pass the resources of both sides, because one that was deleted only at the source is still in use here.
+  // Pass the resources of both sides, because a resource that was deleted only at the source is still in use
+  // here.
   const renamed = [...source.items.values()].map((item) => ({ ...item, arn: renameItem(item.arn, scope) }));
   const phases = findPhases([...renamed, ...here.items.values()], here, records, to.identity);
   const principals = findPrincipals(scope, here, records, phases);
@@ -171,8 +176,8 @@ export async function makePlan(
     decision === undefined || (verdict === 'differs' && records.has(acceptanceOf(decision))) ? [] : decision,
   );
   const decisions = [...open, ...asked];
-  // New roles stay closed while an existing identity lacks a Deny, which might have kept it from assuming
-  // them.
+  // Keep new roles closed while an existing identity lacks a Deny that it has at the source. That Deny might
+  // have kept the identity from assuming those roles.
   const needs = [...lacking].filter((arn) => arn.includes(':iam:'));
   const opensRole = ({ item, present, proposals }: Step) =>
     item.kind === 'trust' && proposals.length === 0 && (present === undefined || hasInterimPolicy(present));
@@ -202,8 +207,9 @@ export async function makePlan(
 }
 
 /**
- * Throws Failure if a bucket contains copies from another account of the same source. The server's copy marks
- * do not record the account, so this run would delete those copies as versions that the source lacks.
+ * Throws Failure if a bucket contains copies from another account of the same source. The server does not
+ * record which account an object was copied from, so this run would delete those copies as versions that the
+ * source lacks.
  */
 function requireOwnBuckets(steps: readonly Step[], records: Records): void {
   for (const { item, verdict } of steps) {
@@ -255,6 +261,7 @@ function findPrincipals(
   );
 }
 
+/** Returns a stop if the account number or the partition changes, because all ARNs then change. */
 function findAccountStops({ from: { identity }, to }: Sides): readonly Decision[] {
   if (identity === undefined || (identity.account === to.identity.account && identity.partition === 'aws'))
     return [];

@@ -153,7 +153,10 @@ export function problemOf(cause: Cause, subject: string): Problem {
 
 export interface ProblemGroup extends Omit<Problem, 'subject' | 'command'> {
   count: number;
-  /** The first MAX_SUBJECTS subjects. A bucket can have millions. */
+  /**
+   * The first MAX_SUBJECTS subjects. The rest are only counted, because a bucket can have millions of
+   * objects.
+   */
   readonly subjects: string[];
   /** The command for each of `subjects`, if the cause has commands. */
   commands?: string[];

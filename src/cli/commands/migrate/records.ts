@@ -2,6 +2,8 @@
  * Migration records, which store what earlier runs of `lockholm migrate` have copied. They are kept on the
  * destination server and not on the local disk, so a migration can continue on another machine. The format is
  * described in docs/internals/decisions/migration.md.
+ *
+ * In this file, *here* means the destination. A *cutover* opens a copied key or bucket to applications.
  */
 
 import { CUTOVER_PREFIX, type CutoverState } from '../../../base/aws/migration.ts';
@@ -12,7 +14,10 @@ import { Failure } from '../../terminal/failure.ts';
 import type { CallLockholm } from './contract.ts';
 import { ABSENT } from './items.ts';
 
-/** The record of one item. `source`, `wanted` and `here` are digests of the item's value. */
+/**
+ * The record of one item (a resource or one of its settings). `source`, `wanted` and `here` are hashes of the
+ * item's value.
+ */
 export interface ItemRecord {
   /**
    * An item is `begun` before its first write, and `done` after its last. A resource is `kept` if it existed
@@ -127,8 +132,8 @@ export class Records {
   }
 
   /**
-   * Stores a record. Resolves to false if another run has changed the record since it was loaded, or has cut
-   * over.
+   * Stores a record. Resolves to false if another run has changed the record since it was loaded, or has
+   * begun a cutover.
    */
   put(name: string, record: ItemRecord | string | true): Promise<boolean> {
     return this.#put(this.#values, this.#prefix, name, JSON.stringify(record));

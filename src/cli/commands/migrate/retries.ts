@@ -54,8 +54,8 @@ const isTransientCall = (error: unknown): boolean =>
   error instanceof ApiFailure ? error.status >= 500 || isOutage(error) : error instanceof Failure;
 
 /**
- * Retries calls that got no response or a transient error. If the response to a write was lost, the retry
- * conflicts with the row that the first attempt wrote.
+ * Retries calls that got no response or a transient error. Retrying a write is safe: if only its response was
+ * lost, the retry fails with a conflict instead of writing twice.
  */
 export const withRetries =
   (call: CallLockholm): CallLockholm =>

@@ -1,7 +1,8 @@
 /**
- * The main flow of `lockholm migrate`. It builds a plan, shows it, asks for the user's decisions, and then
- * mirrors the source account into keys and buckets that stay closed to applications. With `--cutover`, it
- * opens them if nothing differs. See docs/deployment/migrating-an-account.md.
+ * The main flow of `lockholm migrate`. It builds a plan, shows it, asks the user to accept each risk that it
+ * found (the *decisions*), and then mirrors the source account into keys and buckets that stay closed to
+ * applications. With `--cutover`, it opens them if nothing differs. See
+ * docs/deployment/migrating-an-account.md.
  */
 
 import { appendFile, stat } from 'node:fs/promises';
@@ -118,8 +119,8 @@ async function run(sides: Sides, selection: Selection, options: MigrateOptions):
 
 /**
  * Returns the ARNs of the selected encryption keys, which the user must not delete at the source yet. The
- * command adopts only the ciphertexts that it finds. Others, such as those in a database, still need the
- * source's key.
+ * command makes only the ciphertexts that it finds decryptable at the destination. Other ciphertexts, such as
+ * those in a database, still need the source's key.
  */
 const findKeysToKeep = ({ source }: Plan): readonly string[] =>
   [...source.keys]
@@ -173,6 +174,7 @@ interface Work {
   readonly plan: Plan;
   readonly data: DataMover;
   readonly planned: Totals;
+  /** The decisions that the user has not accepted. */
   readonly open: readonly Decision[];
   readonly options: MigrateOptions;
   readonly problems: Problems;
@@ -209,14 +211,16 @@ async function carryOut(work: Work): Promise<readonly string[]> {
   }
   await data.adopt(options);
   for (const step of plan.steps) if (step.stage === 'late') await applier.take(step);
-  // A problem of a bucket that is already open does not delay the cutover of the others.
+  // Collect the problems of buckets that are already in use separately, so that they do not delay the cutover
+  // of other buckets.
   const later = new Problems();
   await data.compare(ready, later.report);
 
   let opened: readonly string[] = [];
   if (options.cutover) {
     checkCutover(plan, true, note);
-    // The last pass can take long, and a permission that was revoked meanwhile must not be granted now.
+    // Read the source again, because copying can take long. A permission that was revoked meanwhile must not
+    // be granted now.
     for (const name of await plan.findChanges()) note('changed-meanwhile', name);
     for (const { item, stage, verdict } of plan.steps)
       if (stage === 'cutover' && verdict === 'unreadable') note('unreadable-here', item.name);

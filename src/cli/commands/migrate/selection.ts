@@ -1,7 +1,7 @@
 /**
- * Selects the resources to migrate from `--only` and `--except`, with the selector syntax of `custody aws`.
- * `--only` applies to buckets alone, because any key may protect older objects of a selected bucket, and any
- * identity may read them.
+ * Selects the resources to migrate from `--only` and `--except`, with the selector syntax of `lockholm
+ * custody aws`. `--only` applies to buckets alone, because any key may protect older objects of a selected
+ * bucket, and any identity may read them.
  */
 import {
   matchesPattern,
@@ -51,7 +51,10 @@ export class Selection {
     return !isExcepted && (isNamed || this.#only.length === 0 || candidate.kind !== 'bucket');
   }
 
-  /** Returns whether `--except` leaves out everything of these kinds, so that none needs to be listed. */
+  /**
+   * Returns whether `--except` leaves out everything of these kinds, so that those resources need not be
+   * listed.
+   */
   excludesAll(...kinds: readonly Candidate['kind'][]): boolean {
     return kinds.every((kind) =>
       this.#except.some((selector) => 'kind' in selector && matchesPattern(selector.kind, kindNames[kind])),
@@ -60,7 +63,7 @@ export class Selection {
 
   /** Throws a Failure if a selector has matched no candidate so far, since it is probably mistyped. */
   requireMatches(): void {
-    // Leaving out a whole kind is no mistake, even if the source has none of it.
+    // Ignore an `--except` for a whole kind, which is no mistake even if the source has no such resource.
     const namesKind = (selector: Selector) =>
       'kind' in selector && Object.values(kindNames).some((name) => matchesPattern(selector.kind, name));
     const unmatched = [...this.#only, ...this.#except.filter((each) => !namesKind(each))].find(

@@ -58,6 +58,7 @@ export interface Sides {
 }
 
 const AWS_HOST = /\.(?:amazonaws\.(?:com|com\.cn|eu)|api\.aws)$/;
+/** Matches the names of the SDK commands that may be sent to the source. */
 const READ = /^(?:Get|List|Describe|Head)|^(?:Decrypt|GenerateMac)Command$/;
 const ATTEMPTS = 5;
 
@@ -127,6 +128,7 @@ async function openSource({ profile, url }: SourceProfile): Promise<Source> {
   // A store without STS may return any error, so its credentials are verified only when its buckets are
   // listed.
   const identity = await identifyIfSupported(clients);
+  // A server with STS that is not Lockholm is treated as AWS.
   return { ...clients, name: identity ? AWS_SOURCE : url.host, isLockholm: false, identity };
 }
 
@@ -211,7 +213,10 @@ function refuseWrites<Next>(next: Next, { commandName = '' }: { commandName?: st
   return next;
 }
 
-/** S3 Control would put the account's id in front of the host name, which only AWS resolves. */
+/**
+ * Fixes the endpoint of the S3 Control client. It would otherwise put the account ID in front of the host
+ * name, and only AWS resolves such names.
+ */
 const withoutAccountPrefix = (url: URL) => ({ endpointProvider: () => ({ url }) });
 
 function openClients({ label, endpoint, credentials, isReadOnly, profile, newHandler }: Connection) {
@@ -241,7 +246,8 @@ function openClients({ label, endpoint, credentials, isReadOnly, profile, newHan
     label,
     endpoint,
     settings,
-    // STS is called first, so a failure more likely means a wrong address than an outage.
+    // Do not wait for STS during an outage. It is called first, so a failure more likely means a wrong
+    // address.
     sts: perRegion((given) => new STS(given), { failsFast: true }),
     iam: perRegion((given) => new IAM(given)),
     kms: perRegion((given) => new KMS(given)),

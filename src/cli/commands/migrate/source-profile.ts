@@ -40,7 +40,8 @@ export async function resolveSource(
   const env = withoutVariables(given, /^AWS_(?:ENDPOINT_URL|IGNORE_CONFIGURED_ENDPOINT_URLS)/);
   const profiles = await findProfiles(from, destinationKeyId, env);
   try {
-    // A credential_process must see the same files, and must not send the source's tokens to the destination.
+    // Pass the source's AWS files to any credential_process. It must see the same profiles, and must not send
+    // the source's tokens to the destination.
     const [AWS_CONFIG_FILE, AWS_SHARED_CREDENTIALS_FILE] = profiles.files;
     const profile = resolveProfile(profiles, from, { ...env, AWS_CONFIG_FILE, AWS_SHARED_CREDENTIALS_FILE });
     await requireTrustedFiles(profile, data);
@@ -69,9 +70,9 @@ function requireOneEndpoint({ name, endpointOf }: ResolvedProfile): URL | undefi
  * Returns the AWS files that define the source profile.
  *
  * `lockholm init` has the user point AWS_SHARED_CREDENTIALS_FILE at the destination's file, and a trial
- * server also sets AWS_CONFIG_FILE. Those variables hide the files in ~/.aws, so ~/.aws is tried next. Its
- * credentials are always read together with the profile's config, because without that endpoint they would be
- * sent to AWS.
+ * server also sets AWS_CONFIG_FILE. Those variables hide the files in ~/.aws, so ~/.aws is tried next. The
+ * credentials there are always read together with the config file that defines the profile. Without that
+ * file's endpoint, they would be sent to AWS.
  */
 async function findProfiles(name: string, destinationKeyId: string, env: Environment): Promise<Profiles> {
   const isUsable = (profiles: Profiles): boolean => {
@@ -82,7 +83,8 @@ async function findProfiles(name: string, destinationKeyId: string, env: Environ
         first !== undefined && (first.kind !== 'key' || first.credentials.accessKeyId !== destinationKeyId)
       );
     } catch (error) {
-      // An invalid profile is reported later, and not replaced by another of the same name.
+      // Keep an invalid profile, so that it is reported later instead of being replaced by another profile
+      // with the same name.
       if (error instanceof ProfileError) return error.code === 'Invalid';
       throw error;
     }

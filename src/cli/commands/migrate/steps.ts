@@ -2,8 +2,12 @@
  * Turns the desired items of a migration (users, keys, bucket settings and so on) into ordered steps, by
  * comparing them with the destination's items (`here`).
  *
- * Until the cutover, items follow the source, and an interim policy keeps each key and bucket closed to
- * applications. After the cutover, items are in use, and differences are only reported.
+ * Until the cutover, items follow the source, and a restrictive *interim policy* keeps each key and bucket
+ * closed to applications. The *cutover* opens them. After it, items are in use, and differences are only
+ * reported.
+ *
+ * *Records* store what earlier runs have done to each item. A resource is `kept` if it existed at the
+ * destination before the migration.
  */
 
 import { type Decision, newDecision } from './decisions.ts';
@@ -24,6 +28,7 @@ import type { Identity } from './sides.ts';
 const ADMINISTRATOR = 'arn:aws:iam::aws:policy/AdministratorAccess';
 
 export interface Step extends DesiredState {
+  /** What the step does with the item. */
   readonly verdict: Verdict;
   /** Whether the step is taken before the objects are copied, after them, or only by the cutover. */
   readonly stage: 'early' | 'late' | 'cutover';
@@ -34,6 +39,7 @@ export interface Step extends DesiredState {
 }
 
 export interface Comparison {
+  /** The source's items, translated for the destination. */
   readonly wanted: readonly DesiredState[];
   readonly here: Inventory;
   readonly records: Records;
@@ -60,7 +66,7 @@ export function planSteps(comparison: Comparison): readonly Step[] {
     if (isKept && desired.item.kind !== 'versioning' && desired.item.kind !== 'lock') return [];
     const step = planStep(desired, comparison, owner);
     if (step.stage === 'cutover') return [...planClosing(step, owner, comparison.migrator), step];
-    // The new bucket will get this setting by default, so write it even if the source has none.
+    // Write a setting that a new bucket gets by default, even if the source has no such setting.
     const isPreset = owner.present === undefined && kinds[desired.item.kind].isPreset;
     return isPreset && owner.verdict === 'write' ? { ...step, verdict: 'write' } : step;
   });
@@ -113,6 +119,7 @@ function planStep(desired: DesiredState, comparison: Comparison, resource?: Step
   const { item } = desired;
   const present = here.items.get(item.name);
   const verdict = verdictOf(item, comparison, resource);
+  // Whether an item that already exists at the destination can simply be used instead of the source's.
   const isTwin = verdict === 'taken' && canSubstitute(present, item, migrator);
   if (
     isTwin ||
@@ -126,7 +133,7 @@ function planStep(desired: DesiredState, comparison: Comparison, resource?: Step
   const decision = isTwin ? undefined : decisionFor(verdict, item, present, comparison.bothSides);
   if (verdict === 'differs' && decision === undefined) note('not-applied', item.name);
   const { opens, isLate } = kinds[item.kind];
-  // A key is enabled again before objects are copied under it.
+  // Do not postpone enabling a key, because objects are copied under it.
   const waits = isLate && !(item.kind === 'disabled' && item.value === undefined);
   const stage = opens && !phases.cutOver.has(item.arn) ? 'cutover' : waits ? 'late' : 'early';
   return { ...desired, verdict, stage, present, decision };
@@ -149,7 +156,7 @@ function verdictOf(item: Item, comparison: Comparison, resource: Step | undefine
     return item.value === undefined ? 'nothing' : 'removed-here';
   if (phases.cutOver.has(item.arn)) {
     const verdict = reconcileInUse(facts);
-    // The server no longer accepts records for the resource.
+    // Skip updating the record, because the server accepts no records for a resource after its cutover.
     return verdict === 'record' ? 'nothing' : verdict;
   }
   if (record?.state === 'kept' && present !== undefined)
@@ -163,7 +170,8 @@ function verdictOf(item: Item, comparison: Comparison, resource: Step | undefine
     // If an earlier run failed to create or close the bucket, a user may have set a policy on it.
     if (record?.state === 'begun' && !hasInitialValue(here.items.get(`${item.arn}#policy`))) return 'taken';
   }
-  // Versioning and Object Lock cannot be turned off, and key material cannot be read back.
+  // Nothing can be written in these cases. Versioning and Object Lock cannot be turned off, and key material
+  // cannot be read back.
   if ((item.kind === 'versioning' || item.kind === 'lock') && item.value === undefined) return 'nothing';
   if (item.kind === 'material' && record?.state === 'done') return 'nothing';
   const verdict = reconcileMirrored(facts);
@@ -174,16 +182,17 @@ function verdictOf(item: Item, comparison: Comparison, resource: Step | undefine
   return verdict === 'write' && isSetHere ? 'differs' : verdict;
 }
 
-/** Returns whether a change of the item could affect something that is cut over. */
+/** Returns whether a change of the item could affect something that applications already use. */
 function isInUse(item: Item, { here, records, phases }: Comparison, resource: Step | undefined): boolean {
   const record = records.get(item.name);
   const present = here.items.get(item.name);
   if (record?.state === 'begun') return false;
-  // Items that 0.5.0 copied are never removed automatically.
+  // Treat items that version 0.5.0 copied as in use, so that they are never removed automatically.
   if (record?.isMirror === false && item.value === undefined && item.listing !== undefined) return true;
-  // A copied key that this run does not read may have been opened by 0.5.0.
+  // A copied key that this run has not read also counts as open, because version 0.5.0 may have opened it.
   const isOpenKey = (arn = '') => phases.cutOver.has(arn) || (records.has(arn) && !here.keys.has(arn));
-  // A new replica shares its primary key's material, so it can decrypt what was encrypted since the cutover.
+  // A new replica of an open key counts as in use. It shares its primary key's material, so it can decrypt
+  // what was encrypted since the cutover.
   if (item.kind === 'key') return record === undefined && isOpenKey(item.needs?.[0]);
   if (item.kind === 'alias')
     return [item, present].some((each) => each?.kind === 'alias' && isOpenKey(each.value));
@@ -197,9 +206,9 @@ function isInUse(item: Item, { here, records, phases }: Comparison, resource: St
 /**
  * Returns whether an existing destination item can be used in place of the source's without asking the user.
  *
- * Equal users or roles do not qualify: other people may hold them at the destination, and would gain whatever
- * key and bucket policies grant to that name. Administrators and the migrating user are exceptions, because
- * an administrator can already act as any user of the account.
+ * Users and roles do not qualify even if they are identical: other people may hold them at the destination,
+ * and would gain whatever key and bucket policies grant to that name. Administrators and the migrating user
+ * are exceptions, because an administrator can already act as any user of the account.
  */
 function canSubstitute(present: Item | undefined, item: Item, migrator: Identity): boolean {
   if (!isIdentity(item) || digestOf(item.value) !== digestOf(present?.value)) return false;
@@ -212,13 +221,15 @@ function canSubstitute(present: Item | undefined, item: Item, migrator: Identity
 
 const show = (value: unknown): string => (value === undefined ? 'none' : JSON.stringify(value));
 
+/** Returns the question that the user must accept for this verdict, if any. */
 function decisionFor(
   verdict: Verdict,
   item: Item,
   present: Item | undefined,
   bothSides: BothSides,
 ): Decision | undefined {
-  // An interim policy does not count, so that the id stays the same once the resource has been created.
+  // Ignore an interim policy. The question's ID is a hash of these values, and must not change when the
+  // resource is created.
   const here = hasInterimPolicy(present) ? undefined : present?.value;
   const both = `At the source: ${show(item.value)}. Here: ${show(here)}.`;
   const ask = (text: string, isStop = false) =>
@@ -240,6 +251,7 @@ function decisionFor(
 
 const order = Object.keys(kinds);
 
+/** Returns a step's sort key. */
 function rankOf({ item, stage }: Step): number {
   const rank = order.indexOf(item.kind);
   // Delete identities after the trust policies, and in reverse order, so that nothing still uses them.

@@ -1,6 +1,8 @@
 /**
  * Formats the plan and the result of `lockholm migrate` for the terminal. Names and policies come from the
  * source, and are escaped.
+ *
+ * A run copies keys and buckets as *mirrors*, which applications cannot use until the *cutover* opens them.
  */
 import { backupBytesOf } from '../../../base/aws/bulk-work.ts';
 import { printable, unpadded } from '../../../base/text/printable.ts';
@@ -10,7 +12,7 @@ import type { Decision } from './decisions.ts';
 import type { ProblemGroup } from './problems.ts';
 
 export interface PlanSummary {
-  /** The number of things that this run writes, by a plural such as `users`. */
+  /** The number of things that this run writes, by their kind in the plural, such as `users`. */
   readonly comes: Readonly<Record<string, number>>;
   /** The numbers of versions and delete markers that this run deletes, by the ARN of their bucket. */
   readonly deletions: Readonly<Record<string, number>>;
@@ -27,7 +29,7 @@ export interface PlanSummary {
 /** The result, as `--json` prints it. */
 export interface Outcome {
   readonly plan: PlanSummary;
-  /** The decisions that are still open. */
+  /** The questions that the user has not accepted. */
   readonly decisions: readonly Decision[];
   readonly copied: Totals;
   /** The number of versions and delete markers that were deleted. */
@@ -36,8 +38,10 @@ export interface Outcome {
   readonly updated: number;
   /** The ARNs of the keys and buckets that this run has cut over. */
   readonly opened: readonly string[];
+  /** The number of the source's KMS ciphertexts that were made decryptable at the destination, by key ARN. */
   readonly adopted: Readonly<Record<string, number>>;
   readonly problems: readonly ProblemGroup[];
+  /** The ARNs of the source's keys that must not be deleted yet. */
   readonly keysToKeep: readonly string[];
 }
 

@@ -44,8 +44,8 @@ export async function waitForArchive(data: string, id: string) {
 }
 
 /**
- * Waits for the archive, and moves it from the server to the folder of the file `request`, unless that is
- * `-`.
+ * Waits for the archive, and moves it from the server to the folder that contains the approval request file,
+ * `request`. If `request` is `-`, it only prints how to fetch the archive.
  */
 export async function collectArchive(data: string, id: string, request: string): Promise<void> {
   const byHand = `lockholm orders export ${id} > order-${id}.tar.age && lockholm orders discard ${id}`;
@@ -86,7 +86,10 @@ async function saveArchive(data: string, id: string, path: string): Promise<void
   await syncFolder(dirname(path));
 }
 
-/** Yields the archive once it is complete. Throws at its end if it differs from the one that was produced. */
+/**
+ * Yields the archive once it is complete. Throws after the last chunk if the hash differs from the hash that
+ * was recorded when the archive was produced.
+ */
 export async function* readArchive(data: string, OrderId: string): AsyncGenerator<Buffer> {
   const { Sha256 } = await waitForArchive(data, OrderId);
   const hash = createHash('sha256');

@@ -17,7 +17,8 @@ export function registerDelay(orders: Command): void {
     .requiredOption('--notice-on <date>', 'the new date or time of the notice, in UTC');
   addServerOptions(withRequestOptions(command)).action(async (OrderId, options) => {
     const input = { OrderId, NoticeDate: options.noticeOn };
-    // Without `--request`, the server refuses the call and logs the attempt.
+    // With `--request`, write an approval request. Without it, make the call anyway, so that the server
+    // refuses it and logs the attempt.
     if (!(await writeRequest(options.data, 'DelayOrderNotice', input, options)))
       await callOperator(options.data, 'DelayOrderNotice', input);
   });

@@ -40,8 +40,8 @@ export const withOrderRequestOptions = optionGroup((command) =>
 export type OrderRequestOptions = OptionsOf<typeof withOrderRequestOptions>;
 
 /**
- * Checks the request options, and returns the requester's name. Call it first, so that a mistake leaves no
- * order behind.
+ * Checks the request options, and returns the requester's name. Call it before the order is recorded, so that
+ * a mistake in the options records nothing.
  */
 export async function checkRequester({ data, key, by, request, yes }: OrderRequestOptions): Promise<string> {
   if ((key ?? by) === undefined) throw new Failure('A request needs --key or --by.', EXIT_USAGE);

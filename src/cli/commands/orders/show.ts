@@ -59,6 +59,10 @@ async function* listItems(data: string, OrderId: string): AsyncGenerator<ItemDes
   } while (page.Next !== undefined);
 }
 
+/**
+ * Formats the counts of an order's items. An item whose content cannot be disclosed gets an explanatory
+ * statement instead.
+ */
 export const tallyText = ({ Content, Bytes, Statements }: NonNullable<OrderDescription['List']>): string =>
   `${Content} with content (${readableSize(Bytes)}), ${Statements} with a statement`;
 

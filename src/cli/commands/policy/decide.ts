@@ -59,7 +59,7 @@ async function* linesOf({ name, stream }: Source): AsyncGenerator<string> {
   }
 }
 
-/** Evaluates every document, even after a malformed one, and fails only at the end. */
+/** Evaluates every document, even after a malformed document, and fails only at the end. */
 async function decideAll(sources: readonly Source[], out: { write(text: string): unknown }): Promise<void> {
   let malformed = 0;
   let unexpected = 0;

@@ -36,11 +36,13 @@ export function registerExplain(policy: Command): void {
 }
 
 /**
- * Explains the request with this id, or else the last denied one. Rejects with a Failure if the log has none.
+ * Explains the request with this id, or else the last denied request. Rejects with a Failure if the audit log
+ * has no such request.
  */
 async function findRequest(data: string, id: string | undefined): Promise<DecisionExplanation> {
   const matches = (entry: JournalEntry): boolean => {
     const envelope = parseEnvelope(entry);
+    // A cross-account request is logged twice. Use the event in the caller's account.
     if (isOwnerCopy(envelope)) return false;
     if (id !== undefined) return envelope.id === id || envelope.requestId === id;
     return envelope.errorCode !== undefined && explainDecision(entry).Outcome === 'refused';

@@ -49,8 +49,8 @@ export function registerRemoveStatement(policy: Command): void {
 }
 
 /**
- * Returns the statements that stay. An Allow without a Sid gets one if its position changes, because a
- * repeated command would otherwise remove it by its new position.
+ * Returns the statements that stay. An Allow without a Sid is given a Sid if its position changes. Otherwise,
+ * repeating the command would remove that statement too, by its new position.
  */
 function remaining(all: readonly Statement[], removed: readonly Statement[]): readonly Statement[] {
   const taken = new Set(all.map(({ Sid }) => Sid));
@@ -64,7 +64,9 @@ function remaining(all: readonly Statement[], removed: readonly Statement[]): re
     });
 }
 
-/** Replaces the last statement of a trust policy, which cannot be empty. */
+/**
+ * A statement that allows no caller. It replaces the last statement of a trust policy, which cannot be empty.
+ */
 const TRUST_NO_CALLER = { Effect: 'Deny', Principal: { AWS: '*' }, Action: 'sts:AssumeRole' };
 
 function callsFor(api: ApiClient, arn: string): PolicyCalls {

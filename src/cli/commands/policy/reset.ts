@@ -12,6 +12,7 @@ export function registerReset(policy: Command): void {
     .description('Restore the default key policy of a key that no principal can manage')
     .argument('<key>', KEY_HELP, parseKeyArgument);
   addServerOptions(withRequestOptions(command)).action(async (Key, { data, json, ...options }) => {
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;
     const reset = await callOperator(data, 'ResetKeyPolicy', { Key });
     if (json) printJson(reset);

@@ -1,7 +1,7 @@
 /**
- * `lockholm recover`: brings a server back into service after its data was rolled back, or contradicts its
- * audit log. The command shows each finding with a proposed step, and applies the steps with `--yes`. See
- * docs/operations/rollback-recovery.md.
+ * `lockholm recover`: brings a server back into service after its data was rolled back, or when its database
+ * contradicts its audit log. The command shows each finding with a proposed step, and applies the steps with
+ * `--yes`. See docs/operations/rollback-recovery.md.
  */
 
 import type { Command } from 'commander';
@@ -35,6 +35,7 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
         (json || options.request ? printNotice : print)(`${step.finding}\n${step.remedy}\n`);
       };
       const stop = () => new Failure('Nothing has changed. To continue, repeat this command with --yes.');
+      // The step that ends recovery mode, in which the server serves only the operator.
       const hold = await findRecoveryModeStep(data, keep, self, settings);
       if (hold !== undefined) {
         show(hold);
@@ -48,7 +49,8 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
         throw new Failure(
           'Recovery mode has ended, but another step needs your decision. To continue, run lockholm recover again.',
         );
-      // Each request is approved and run separately.
+      // Stop at a step that has only written an approval request. Each request is approved and run
+      // separately.
       for (const step of steps) {
         if (!(await step.run(options))) return;
         recordChange(`Step ${shown.indexOf(step) + 1} of those shown`, 'is done.');

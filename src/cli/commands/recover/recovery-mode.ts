@@ -1,8 +1,10 @@
 /**
- * The first step of `lockholm recover`, which ends recovery mode. A server enters that mode (a
- * `RecoveryMode`) if its data may have been rolled back. The operator either rolls the data forward from the
+ * The first step of `lockholm recover`, which ends recovery mode. A server enters that mode, and stops
+ * serving clients, if its data may have been rolled back. The operator either rolls the data forward from the
  * backup, or keeps it as it is. The server then runs, but changes nothing outside its own data until the
  * later steps are approved.
+ *
+ * A *node* is one server of a high-availability cluster. `hold` and `held` are older names for recovery mode.
  */
 
 import { existsSync } from 'node:fs';
@@ -38,10 +40,11 @@ import type { Step } from './step.ts';
 
 const POLL_MS = 250;
 /**
- * How long the server may be unresponsive before it counts as stopped. Importing an audit log at a start
- * takes long.
+ * How long the server may be unresponsive before it counts as stopped. The limit is high because the server
+ * may import an audit log when it starts.
  */
 const SILENT_MS = 600_000;
+/** The descriptions of the two choices. */
 const KEEP =
   'This keeps the database as it is, begins a new log, and suspends all accounts until they are reviewed.';
 const FORWARD =
@@ -102,8 +105,8 @@ const keepSingleServer = (data: string): Step => ({
 });
 
 /**
- * Makes the next node keep its database. This is for a deliberate point-in-time recovery, which no node may
- * detect.
+ * Returns the step that makes the next node to start on this folder accept the database as it is. This is for
+ * a deliberate point-in-time recovery of PostgreSQL, which the nodes might not detect by themselves.
  */
 const keepAtNextStart = (data: string): Step => ({
   finding: `No node runs on ${data}.`,
@@ -117,11 +120,15 @@ const keepAtNextStart = (data: string): Step => ({
   },
 });
 
+/** Writes the operator's choice to a file, from which the node reads it. */
 async function choose(data: string, way: Choice['way']): Promise<void> {
   using _owner = actAsOwner(data);
   await replaceFileDurably(recoveryChoicePath(data), `${JSON.stringify({ id: randomUUID(), way })}\n`, 0o600);
 }
 
+/**
+ * Restores the backup into a folder beside a single server's data. The server then replaces its data with it.
+ */
 async function restoreBeside(
   data: string,
   { hasBucket }: RecoveryMode,
@@ -134,7 +141,7 @@ async function restoreBeside(
     throw new Failure(`${replacedPath(data)} is left from an earlier recovery. Erase it, or move it away.`);
   const client = isBucketUrl(backup) ? openClient(backup, command, settings) : undefined;
   const repository = client && bucketRepository(client, await openCipher(command, settings));
-  // These load the services, which the other commands do not need.
+  // Import these modules late, because they load the services, which other commands do not need.
   const { restoreBackup } = await import('../../../server/backup/restore/restore.ts');
   const { allTables: tables } = await import('../../../server/operator/subsystems.ts');
   using _owner = actAsOwner(data);
@@ -155,7 +162,7 @@ async function restoreBeside(
     }).finally(() => line.end());
     for (const loss of losses) printNotice(`LOST: ${printable(loss)}`);
     if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
-    // Only the recovery point that the server named is authenticated, so require exactly that one.
+    // Only the recovery point that the server named is authenticated, so require exactly that recovery point.
     if (pendingRestore.newestPoint !== point)
       throw new Failure(
         'The repository is damaged, or has changed since the server entered recovery mode. If the original still runs, this is a copy: ' +

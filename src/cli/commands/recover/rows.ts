@@ -1,6 +1,6 @@
 /**
  * The step of `lockholm recover` for database rows that contradict the audit log, and for damaged data that
- * has no good copy.
+ * has no intact copy. Such rows may have been changed, rolled back or deleted outside the server.
  */
 
 import { printable } from '../../../base/text/printable.ts';
@@ -18,7 +18,8 @@ const RESTART = 'Restart the server, or every node.';
 
 /**
  * Returns the step, or undefined if nothing is wrong. Rows are restored from the backup first, so that
- * nothing is accepted or discarded unnecessarily. `inspected` is the digest from `--rows`.
+ * nothing is accepted or discarded unnecessarily. `inspected` is the value of `--rows`: the hash of the list
+ * of rows that the operator has reviewed.
  */
 export function findRowStep(data: string, found: Found, inspected: string | undefined): Step | undefined {
   const { Count, Incomplete, LostEntries, Rows, Digest } = found;
@@ -64,6 +65,7 @@ type RowStep = (
   requireInspected: (verb: string) => void,
 ) => Pick<Step, 'remedy' | 'run'>;
 
+/** Returns the step that restores rows from the backup. */
 const putBack: RowStep = (data, { Digest, Held, Count, Corruption }, requireInspected) => ({
   remedy: 'This puts back the rows that the backup has in their current state.',
   async run({ request }) {
@@ -79,11 +81,13 @@ const putBack: RowStep = (data, { Digest, Held, Count, Corruption }, requireInsp
   },
 });
 
+/** Returns the step that accepts the rows as they are, and discards what is damaged. */
 const accept: RowStep = (data, { Digest, LostEntries, RestoreCommand }, requireInspected) => ({
   remedy:
     `First look for the right rows in a backup from before the damage: ${RestoreCommand ?? 'docs/operations/rollback-recovery.md'}\n` +
     'The last resort uses the rows as they are, and discards what is damaged, which may delete keys and undo revocations.',
   async run(options) {
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return false;
     requireInspected('accepted');
     const accepted = await callOperator(data, 'AcceptRows', { Digest });

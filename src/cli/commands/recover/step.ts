@@ -5,8 +5,14 @@ export interface Step {
   /** `finding` describes what was lost or is refused, and `remedy` describes what `run` does about it. */
   readonly finding: string;
   readonly remedy: string;
-  /** Whether the step that ends recovery mode has announced this one, so that the same `--yes` covers it. */
+  /**
+   * Whether the step that ends recovery mode has already described this step to the operator, so that the
+   * same `--yes` covers it.
+   */
   readonly isAnnounced?: true;
-  /** Returns false if the step has yet to take effect, as after a request was written. */
+  /**
+   * Applies the step. Returns false if it has not taken effect yet, for example because it only wrote an
+   * approval request.
+   */
   run(options: RequestOptions): Promise<boolean>;
 }

@@ -1,6 +1,7 @@
 /**
- * The steps of `lockholm recover` on a running server: accept rows, begin a new audit log, promote a restored
- * server, and claim a disputed bucket. Each needs multi-party approval if the server has custodians.
+ * The steps of `lockholm recover` on a running server: accept database rows that contradict the audit log,
+ * begin a new audit log, promote a restored server, and claim a storage bucket that another copy of the
+ * server has used. If the server requires multi-party approval, each step needs it.
  */
 
 import { writeRequest } from '../../client/approval-request.ts';
@@ -13,6 +14,7 @@ import { describeAccountSteps, setPromotionExitCode } from '../backup/promote.ts
 import { findRowStep } from './rows.ts';
 import type { Step } from './step.ts';
 
+/** The health problems that a new audit log resolves. */
 const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees'];
 
 /** Adds the options for decisions that `--yes` alone does not make. */
@@ -36,7 +38,8 @@ export type Decisions = OptionsOf<typeof addDecisionOptions>;
 export async function findSteps(data: string, decided: Decisions): Promise<readonly Step[]> {
   const rows = await callOperator(data, 'CheckRows', {});
   const rowStep = findRowStep(data, rows, decided.rows);
-  // A row that is missing can be the cause of the other problems.
+  // Restore rows from the backup before any other step, because a missing row can be the cause of the other
+  // problems.
   if (rowStep !== undefined && rows.Rows.some(({ InBackup }) => InBackup)) return [rowStep];
   const accept = rowStep === undefined ? [] : [rowStep];
   const all = await findProblems(data);
@@ -47,8 +50,8 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
   const dispute = all.find(({ Kind }) => Kind === 'ObjectBucketDisputed');
   const newLog = problems.length > 0 || decided.newLog ? [beginNewLog(data, problems)] : [];
   const { Pending } = await callOperator(data, 'DescribeRecovery', {});
-  // Accepting rows may need witnesses' cosignatures, so a new log normally comes first. The exception is a
-  // refused row of the table `setting`, which stores the log's id.
+  // Normally begin the new log first, because accepting rows may need the cosignatures of the log's
+  // witnesses. The exception is a refused row of the table `setting`, which stores the log's ID.
   const isIdRefused = rows.Rows.some(({ Table }) => Table === 'setting');
   return [
     ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
@@ -58,8 +61,8 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
 }
 
 /**
- * Returns the server's problems. It signs a checkpoint first, because the status only reflects the last
- * attempt.
+ * Returns the server's problems. It first has the server sign a checkpoint of the audit log, because the
+ * status shows only whether the last attempt to sign succeeded.
  */
 async function findProblems(data: string) {
   const failure = await callOperator(data, 'CreateCheckpoint', {}).then(
@@ -72,6 +75,7 @@ async function findProblems(data: string) {
   return Problems.filter(({ Kind }) => Kind !== 'CheckpointFailing');
 }
 
+/** Returns a message for each permanently lost part (tile) of the audit log's Merkle tree. */
 async function findLostTiles(data: string): Promise<readonly string[]> {
   const { Damage } = await callOperator(data, 'DescribeScrub', {});
   return Damage.filter(({ Kind, State }) => Kind === 'tiles' && State === 'lost').map(
@@ -84,11 +88,12 @@ const claimBucket = (data: string, url: string, decided: Decisions): Step => ({
   remedy:
     'This makes this server the owner. Other copies may then lose their objects, so stop them permanently first. It needs --claim-bucket.',
   async run(options) {
-    // The dispute may have begun since the operator looked.
+    // Require the explicit flag, because the dispute may have begun after the operator read the findings.
     if (!decided.claimBucket)
       throw new Failure(
         'The bucket was not claimed. If no other copy will ever run again, add --claim-bucket.',
       );
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'ClaimStorage', {}, options)) return false;
     await callOperator(data, 'ClaimStorage', {});
     return true;

@@ -39,6 +39,7 @@ export function registerAdd(seal: Command): void {
       ...(holders.length > 0 && { Custodians: holders.map(parseHolder) }),
     };
     if (options.permit) return permitForServer(data, { change: 'add', slot });
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'AddSealSlot', slot, options)) return;
     (json ? printJson : showChanged)(await callOperator(data, 'AddSealSlot', slot));
   });

@@ -64,7 +64,7 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
       'the key host’s enrollment code, or - to read it from standard input, which is safer',
     )
     .option('--key-file <file>', 'where to store the key host’s pre-shared key (default: beside the seal)')
-    // Version 0.4.0 had these two in place of a code.
+    // Version 0.4.0 had these two flags instead of `--machine`.
     .addOption(new Option('--key-host <host:port>').conflicts('machine').hideHelp())
     .addOption(new Option('--key-host-key <file>').conflicts('keyFile').hideHelp())
     .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
@@ -103,13 +103,16 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
   });
 }
 
-/** Rejects if a server runs on the folder. None can start until the result is disposed. */
+/** Rejects if a server runs on the folder. No server can start until the result is disposed. */
 async function requireStopped(data: string): Promise<Disposable> {
   using _owner = actAsOwner(data);
   return { [Symbol.dispose]: await lockDataFolder(data, 'lock') };
 }
 
-/** Rejects unless the key host has opened a copy of the seal, and no other seal would stay here. */
+/**
+ * Rejects unless the key host has unsealed a copy of this server's seal, and no other seal would remain on
+ * this machine.
+ */
 async function requireSameSeal(before: Settings, after: Settings, findShares: FindShares): Promise<void> {
   using remote = await useKeyHost(after);
   if (!existsSync(before.seal)) return;
@@ -122,7 +125,8 @@ async function requireSameSeal(before: Settings, after: Settings, findShares: Fi
   const { host } = assertDefined(after.keyHost ?? undefined, 'key host');
   if (isSameFile(theirs.Path.slice(host.length + 1), ours.Path) && (await isThisMachine(host)))
     throw refusal(`The key host runs on this machine, and uses ${ours.Path} itself.`);
-  // The opened seal reports the copies beside it, but not those in the data folder.
+  // Check both results. The unsealed seal reports only the copies beside it, and not those in the data
+  // folder.
   const files = [ours, await readSealState(before)].flatMap(otherSeals);
   const others = [...new Set(files.map(({ Path }) => Path))];
   if (others.length > 0) throw refusal(`First move these seals off this machine: ${others.join(', ')}.`);
@@ -138,7 +142,10 @@ const isSameFile = (path: string, existing: string): boolean =>
  */
 const identityOf = ({ BackupKey, Slots }: SealReply) => [BackupKey?.key, Slots.map(({ Id }) => Id)];
 
-/** Gives the pre-shared key to the service, and rejects unless the remaining steps can succeed. */
+/**
+ * Makes the service's user the owner of the pre-shared key, and rejects unless the remaining steps can
+ * succeed.
+ */
 async function adoptKey(site: Site): Promise<void> {
   const { keyHostKey, data } = site.settings;
   accessSync(dirname(site.layout.settings), constants.W_OK);

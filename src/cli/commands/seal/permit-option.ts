@@ -18,7 +18,10 @@ export const withPermitOption = optionGroup((command) =>
   ),
 );
 
-/** Writes a permit that outlasts this command. Rejects with Failure. */
+/**
+ * Writes a file on the key host that allows its server to make this change once, within a few minutes.
+ * Rejects with Failure.
+ */
 export async function permitForServer(data: string, change: SealChange): Promise<void> {
   const { Path, KeyHost } = await describeSeal(data);
   if (KeyHost !== undefined)

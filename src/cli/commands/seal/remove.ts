@@ -15,6 +15,7 @@ export function registerRemove(seal: Command): void {
     .argument('<slot>', 'the slot’s name, as shown by lockholm seal show');
   addServerOptions(withPermitOption(withRequestOptions(command))).action(async (Id, options) => {
     if (options.permit) return permitForServer(options.data, { change: 'remove', id: Id });
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;
     (options.json ? printJson : showChanged)(await callOperator(options.data, 'RemoveSealSlot', { Id }));
   });

@@ -6,7 +6,10 @@ import { progressLine } from '../../terminal/progress.ts';
 const POLL_MS = 200;
 const WAIT_MS = 60_000;
 
-/** Waits until the server has renewed its own secrets after a rotation. Rejects if that takes a minute. */
+/**
+ * Waits until the server has replaced its own secrets, such as its S3 keys, after a rotation of the seal.
+ * Rejects with Failure if that takes more than a minute.
+ */
 export async function waitForRenewal(data: string): Promise<void> {
   const line = progressLine();
   try {

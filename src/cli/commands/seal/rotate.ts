@@ -19,8 +19,8 @@ import { showChanged } from './show.ts';
 
 const POLL_MS = 200;
 /**
- * How long to wait for a rotation. The server has no socket while it rotates, so this command cannot
- * distinguish a rotation from a crash.
+ * How long to wait for a rotation. The server's operator socket is closed while it rotates, so this command
+ * cannot distinguish a rotation from a crash.
  */
 const WAIT_MS = 15 * 60_000;
 
@@ -53,6 +53,7 @@ export function registerRotate(seal: Command): void {
     const { data, json, yes } = options;
     if (options.permit) return permitForServer(data, { change: 'rotate' });
     const input = options.stolen ? { Stolen: true } : {};
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'RotateSeal', input, options)) return;
     if (!yes)
       throw new Failure(
@@ -65,7 +66,10 @@ export function registerRotate(seal: Command): void {
   });
 }
 
-/** Shows the outcome of `RotateSeal`. A node only writes the new seal, so there is nothing to wait for. */
+/**
+ * Shows the outcome of `RotateSeal`. It waits for a single server to finish rotating. A node of a
+ * high-availability cluster only writes the new seal to a file (`Next`), so there is nothing to wait for.
+ */
 export async function followRotation(
   state: SealState,
   data: string,
@@ -78,7 +82,7 @@ export async function followRotation(
   if (Stolen) await showUnsecuredAccounts(data, state, json ? printNotice : print);
 }
 
-/** Prints the steps that secure each account. The exit code is 3 unless all of them are suspended. */
+/** Prints the steps that secure each account. The exit code is 3 if any unsecured account is still active. */
 async function showUnsecuredAccounts(data: string, { Next }: SealState, show: typeof print): Promise<void> {
   const { Theft, Backup, SettingsFile } = await callOperator(data, 'GetStatus', {});
   if (Theft === undefined)

@@ -1,4 +1,7 @@
-/** `lockholm seal share`: prints one share holder's encrypted Shamir share of a quorum slot. */
+/**
+ * `lockholm seal share`: prints one person's Shamir share of the secret that unseals the server. The share is
+ * encrypted to that person's age key.
+ */
 import type { Command } from 'commander';
 import { addServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';

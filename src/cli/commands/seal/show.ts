@@ -68,6 +68,9 @@ const nextSteps = ({ Path, Generation, Slots }: NonNullable<SealState['Next']>, 
     : 'then restart the nodes with it, one at a time',
 ];
 
-/** Shows the result of a change. On a cluster node, the result is a new seal file that is not yet in use. */
+/**
+ * Shows the result of a change. On a node of a high-availability cluster, the result is a new seal file that
+ * is not yet in use.
+ */
 export const showChanged = (state: SealState): void =>
   showSeal(state, ...(state.Next ? [] : ['replace your copy of the seal now, because no backup has it']));

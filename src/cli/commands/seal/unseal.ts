@@ -37,8 +37,8 @@ export function registerUnseal(program: Command): void {
     await requireTrustedSocket(data);
     let state = before;
     for (const Share of await findShares(identity, before)) {
-      // Send only what looks like a share. The server chose the ciphertext, and the key may decrypt other
-      // secrets.
+      // Send only what looks like a share. The server chose the ciphertext, and could have chosen another
+      // secret that this age key decrypts.
       if (!SHARE_LINE.test(Share.trim())) throw new Failure(NOT_A_SHARE);
       state = await callOperator(data, 'Unseal', { Share });
       if (before.Sealed && !state.Sealed) break;
@@ -50,9 +50,9 @@ export function registerUnseal(program: Command): void {
 }
 
 /**
- * Throws a Failure if another user could have replaced the server's socket. Staff can read the encrypted
- * shares, and could collect the decrypted ones through a socket of their own. Legitimate sockets belong to
- * root or to the server's user.
+ * Throws a Failure if another user could have replaced the server's socket. The operator's staff can read the
+ * encrypted shares, and could collect the decrypted shares through a socket of their own. Legitimate sockets
+ * belong to root or to the server's user.
  */
 async function requireTrustedSocket(data: string): Promise<void> {
   const socket = await findOperatorSocket(data);

@@ -52,7 +52,7 @@ export function registerStatus(program: Command): void {
     try {
       showStatus(status, options);
     } catch (error) {
-      // The status of another version can lack any member, at any depth.
+      // A TypeError means that the server runs another version, whose status can lack any field.
       throw error instanceof TypeError ? otherVersion(status, error) : error;
     }
   });
@@ -72,7 +72,10 @@ function showStatus(status: Status, { json, check, data }: Options): void {
     throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
 }
 
-/** Prints the outage of the database or the key host, which is all that the server can report during one. */
+/**
+ * Prints the outage of the database or the key host, which is all that the server can report during such an
+ * outage.
+ */
 function showOutage(
   Kind: 'DatabaseUnavailable' | 'KeyHostUnavailable',
   Detail: string,
@@ -146,8 +149,8 @@ function databaseText({ Database }: Status): readonly string[] {
 }
 
 /**
- * Summarizes a reported theft. Only the custody report can list the keys, buckets and volumes that are still
- * exposed.
+ * Summarizes a reported theft of the seal and data. Only the custody report can list the keys, buckets and
+ * volumes that are still exposed.
  */
 function theftText({ Theft }: Status, data: string): readonly string[] {
   if (Theft === undefined) return [];
@@ -219,6 +222,7 @@ function sandboxText({ Sandbox }: Status): readonly string[] {
   ];
 }
 
+/** Describes the domain keys, which encrypt all stored key material. */
 function domainText({ Domain }: Status): readonly string[] {
   if (Domain === undefined) return ['not known: the slow engine does not answer'];
   return [
@@ -230,6 +234,7 @@ function domainText({ Domain }: Status): readonly string[] {
   ];
 }
 
+/** Describes the size and health of the audit log. */
 function journalText({
   Journal: { Entries, LastEntry, MissingEntries, Throttled },
 }: Status): readonly string[] {
@@ -260,6 +265,7 @@ function jobsText({ Jobs }: Status): readonly string[] {
   ];
 }
 
+/** Formats a fact that the operator has declared for the custody report. */
 function declaredText({ Fact: name, About, DeclaredBy, DeclaredAt }: Status['Facts'][number]): string {
   return `${name}(${Object.values(About).join(', ')}), by ${DeclaredBy}, ${DeclaredAt}`;
 }

@@ -83,7 +83,8 @@ async function serve(id: string, path: string, options: Options): Promise<void> 
 }
 
 /**
- * Reruns the command as a detached process. Resolves once that serves the socket, or rejects with its error.
+ * Reruns the command as a detached process. Resolves once that process serves the socket, or rejects with its
+ * error.
  */
 async function startInBackground(id: string) {
   const log = statePath(`${id}.log`);

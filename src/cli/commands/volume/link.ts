@@ -1,5 +1,6 @@
 /**
- * Maintains the NBD connections of `lockholm volume connect`, which are authenticated with a pre-shared key.
+ * Maintains the Network Block Device (NBD) connections of `lockholm volume connect`, which are authenticated
+ * with a pre-shared key.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as lockholm from '../../../base/aws/shapes/lockholm.ts';

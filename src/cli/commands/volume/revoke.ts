@@ -1,5 +1,6 @@
 /**
- * `lockholm volume revoke`: revokes a principal's key for connecting to a volume, and closes its connections.
+ * `lockholm volume revoke`: revokes a principal's pre-shared key for connecting to a volume, and closes its
+ * connections.
  */
 
 import type { Command } from 'commander';

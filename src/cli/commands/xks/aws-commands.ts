@@ -7,7 +7,10 @@ import { quoteForShell } from '../../terminal/output.ts';
 
 const fromFile = (file: string): string => `--cli-input-json ${quoteForShell(`file://${file}`)}`;
 
-/** Returns the line that looks up the store's id. `createStoreCommands` names the store after the proxy. */
+/**
+ * Returns the command that looks up the ID of the key store on AWS. `createStoreCommands` names the store
+ * after the proxy.
+ */
 const findStore = (name: string): string =>
   `  store=$(aws kms describe-custom-key-stores --custom-key-store-name ${quoteForShell(name)} --query 'CustomKeyStores[0].CustomKeyStoreId' --output text)`;
 

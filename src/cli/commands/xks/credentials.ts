@@ -44,7 +44,7 @@ export async function checkCredentialFile(name: string, options: FileOptions): P
  */
 export async function issueCredential(api: ApiClient, Name: string, options: FileOptions): Promise<string> {
   const path = credentialPath(Name, options);
-  // The secret is returned only once, so the file must exist first.
+  // Create the file first, because the secret is returned only once.
   await using file = await createFile(path);
   const { UriPath, ...credential } = await api
     .call(xks, 'CreateProxyCredential', { Name })

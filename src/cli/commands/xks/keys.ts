@@ -86,8 +86,8 @@ export async function checkKeyOptions(api: ApiClient, { key, keyStore }: KeyOpti
 export const usageText = ({ Usage }: xks.ExternalKey): string => Usage.join(' and ').toLowerCase() || 'none';
 
 /**
- * Adds a key to the proxy. If the name exists, only its usage changes, so a key policy that was narrowed
- * stays so.
+ * Adds a key to the proxy. If the proxy already has a key of this name, only its usage changes. Its key
+ * policy is left alone, in case the user has restricted it.
  */
 export async function exposeKey(
   api: ApiClient,
@@ -118,7 +118,7 @@ async function createKey(api: ApiClient, proxy: xks.XksProxy, name: string, { ke
   return subject;
 }
 
-/** Adds a statement for the proxy to the key's policy, unless it has one. */
+/** Adds a statement for the proxy to the key's policy, unless the policy already has that statement. */
 async function allowProxy(api: ApiClient, { Name, Arn }: xks.XksProxy, KeyId: string): Promise<void> {
   const name = { KeyId, PolicyName: 'default' };
   const policy = JSON.parse((await api.call(kms, 'GetKeyPolicy', name)).Policy ?? '{}');

@@ -20,6 +20,7 @@ export function registerStatusChange(accessKey: Command, { name, status, descrip
     .argument('<access-key>', 'the access key ID (AKIA...)');
   addServerOptions(onlyIf(status === 'Active', withRequestOptions)(command)).action(
     async (AccessKeyId, { data, json, ...options }) => {
+      // With `--request`, only write a request for multi-party approval.
       if (await writeRequest(data, 'UpdateAccessKey', { AccessKeyId, Status: status }, options)) return;
       const updated = await callOperator(data, 'UpdateAccessKey', {
         AccessKeyId,

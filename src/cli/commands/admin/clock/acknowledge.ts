@@ -17,11 +17,13 @@ export function registerAcknowledge(clock: Command): void {
     .option('--yes', 'confirm that you have compared the clock with another one, and that it is correct');
   addServerOptions(withRequestOptions(command)).action(async ({ data, json, yes, ...options }) => {
     const { Jobs } = await callOperator(data, 'GetStatus', {});
+    // Stop if the clock is trusted, and no earlier jump of the clock delays the expiry of object locks.
     if (Jobs.Clock === 'trusted' && Jobs.LockDelayHours === undefined) {
       if (json) printJson({ Clock: 'trusted' });
       else print('The clock is not in doubt: there is nothing to acknowledge.');
       return;
     }
+    // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'AcknowledgeClock', {}, options)) return;
     if (!yes) {
       throw new Failure(

@@ -29,6 +29,7 @@ const RULES_CHANGED =
 
 /** Returns lines that are safe to print, or none if the operator has done nothing. */
 export function actionLines({ actions, unlistedActions, hasNewRules, saved }: Verified): readonly string[] {
+  // A listed PutRules action already reports that the rules for multi-party approval have changed.
   const isExplained = actions.some(({ name }) => name === 'PutRules');
   const lines = [
     ...actions.flatMap((action) => [
@@ -52,7 +53,7 @@ function describe({ name, resources, details, approval, review }: OperatorAction
   if (approval) {
     const { operation, effects, requester, reason } = approval.statement;
     const finding = review ? [`${review.name} found ${operation} ${review.verdict}: ${review.note}`] : [];
-    // The action itself was printed when it ran.
+    // For a review, print only the finding. The reviewed action has its own event.
     if (review && name === 'ReviewAction') return finding;
     const approvers = [approval.approvers].flat().join(', ');
     return [

@@ -1,5 +1,5 @@
 /**
- * Reads the file of `lockholm audit export`, which has a record on each line:
+ * Reads the file of `lockholm audit export`, which has one JSON record per line:
  * docs/internals/formats/evidence.md.
  */
 import { createReadStream } from 'node:fs';
@@ -7,7 +7,7 @@ import { isObject } from '../../../../base/text/json.ts';
 import { TlogError } from '../../../../base/tlog/error.ts';
 import { EVIDENCE_FORMAT, type Evidence } from '../../../../verify/tenant/evidence.ts';
 
-/** An entry takes at most 360 KiB. */
+/** The maximum length of a line. An audit log entry takes at most 360 KiB. */
 const LINE_MAX = 1024 * 1024;
 
 export async function* readEvidence(path: string): Evidence {

@@ -1,7 +1,8 @@
 /**
  * Fetches the evidence with which a tenant verifies its audit log: a signed checkpoint, the account's
- * entries, the digests that cover them, and Merkle proofs. The server may be hostile. This module streams the
- * records, with two pages in memory at a time, and does not verify them.
+ * entries, the digests that cover them, and Merkle proofs. A *digest* is a log entry with the count and hash
+ * of an account's entries since its previous digest, so the digests form a chain. The server may be hostile.
+ * This module streams the records, with two pages in memory at a time, and does not verify them.
  */
 import Type from 'typebox';
 import * as model from '../../../../base/aws/shapes/lockholm.ts';
@@ -30,8 +31,8 @@ const RETRY_MS = [250, 1000, 4000];
 const pageSchema = Type.Object({ Entries: Type.Array(schemas.entry), Next: Type.Optional(Type.Integer()) });
 
 /**
- * Yields the evidence. With `onlyNew`, it begins where the saved check ended. Rejects with TlogError or
- * Failure.
+ * Yields the evidence. With `onlyNew`, it begins where the previous verification ended. Rejects with
+ * TlogError or Failure.
  */
 export async function* fetchEvidence(client: Client, saved: Saved | undefined, onlyNew = false): Evidence {
   const { head, size } = await fetchHead(client, saved, onlyNew);
@@ -44,18 +45,19 @@ export async function* fetchEvidence(client: Client, saved: Saved | undefined, o
     yield digest;
     Index = digest.Index;
     const { from, to, count } = digestIn(digest);
-    // Once some entries of a digest have expired, nothing proves the others.
+    // Omit a digest's entries if some have expired, because its hash can no longer prove the remaining ones.
     const isWhole = from >= begin || (await countEntries(client, begin, to)) >= count;
     for (; !next.done && next.value.Index < to; next = await entries.next()) if (isWhole) yield next.value;
   }
   yield { Inclusion: (await call(client, 'GetLogProof', { Size: size, Index })).Inclusion };
 }
 
+/** Fetches the first record of the evidence, which has a fresh checkpoint. Also returns the log's size. */
 async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: boolean) {
   // The nonce proves freshness: no earlier checkpoint or digest can include this call's event.
   const Nonce = randomUUID();
-  // `First` is the oldest retained entry. The digest that covers this call is written later, so it accounts
-  // for at least the entries that had expired by now.
+  // `First` is the index of the oldest retained entry. It is fetched before the checkpoint, so that the
+  // checkpoint's last digest already records the expiry of all entries before `First`.
   const { First } = await call(client, 'GetCheckpoint', { Nonce });
   const { Rules, EarlierRules } = await call(client, 'GetCustodianRules', {});
   const { Account, Note, LogKey, Earlier, HasRefusedRows } = await call(client, 'GetCheckpoint', {
@@ -102,6 +104,7 @@ async function countEntries(client: Client, from: number, to: number): Promise<n
   return count;
 }
 
+/** Yields the account's entries from index `first` up to `To`. With `Digests`, yields its digests instead. */
 async function* list(
   client: Client,
   first: number,

@@ -9,8 +9,8 @@ import { readState, statePath } from '../../../installation/user-state.ts';
 import { Failure } from '../../../terminal/failure.ts';
 
 /**
- * Returns the file's path. The name uses no data from the server, so a server cannot make the client lose its
- * state.
+ * Returns the file's path. The file name contains nothing that the server supplies, so a hostile server
+ * cannot make the client start over with a new file.
  */
 export function savedPath(state: string | undefined, { endpoint, target }: ApiClient): string {
   const name = `${profileNameOf(target.profile, process.env)}@${endpoint.host}`;

@@ -30,7 +30,7 @@ import { readEvidence } from './export-file.ts';
 import { fetchEvidence } from './fetch.ts';
 import { readSaved, savedPath } from './saved.ts';
 
-/** The check found nothing wrong, but could not cover everything. */
+/** The exit code if the verification found nothing wrong, but could not cover everything. */
 const EXIT_LOG_INCOMPLETE = 4;
 
 const LIMITS = [
@@ -53,7 +53,10 @@ const AFTER_LOSS = [
 const EXPORT_AGAIN = 'The export has no proof for the saved checkpoint. Export again, with the same --state.';
 const OLDER_EXPORT = 'If the export is older than the last check, verify it without --state';
 
-/** Verifies the server of the profile, or the export in `file`. The state is saved unless the check fails. */
+/**
+ * Verifies the audit log on the profile's server, or the export in `file`. Saves the state unless the
+ * verification fails.
+ */
 export async function verifyAsTenant(file: string | undefined, options: VerifyOptions): Promise<void> {
   const trust = parseTrust(options);
   const { path, saved, evidence, accessKeyId, logKey } = await openSource(file, options);
@@ -86,7 +89,7 @@ export async function verifyAsTenant(file: string | undefined, options: VerifyOp
   const { incomplete, hasRefusedRows } = verified;
   const unchecked = ['The check is incomplete.', ...incomplete.map(printable)].join('\n');
   if (hasRefusedRows) {
-    // The state is saved, so the next check with `--new` would not repeat this notice.
+    // Print this notice before failing. The state is saved, so the next run with `--new` would not repeat it.
     if (incomplete.length > 0) printNotice(unchecked);
     throw new Failure(`${ROWS_REFUSED}\n${WHAT_NOW}.`, EXIT_LOG_WRONG);
   }
@@ -151,8 +154,8 @@ function describeEarlier({ earlier }: Verified): readonly string[] {
 
 function show(found: Verified, { key, saved, witnesses }: Expected, path: string | undefined): void {
   const unless0 = (count: number, text: string) => (count === 0 ? [] : [`${count} ${text}`]);
-  // A verifier key includes its log's name. After a restore the saved key has the old name, so use the
-  // current one.
+  // A verifier key includes its log's name. After a restore the saved key has the old name, so build the key
+  // again with the current name.
   const logKey = verifierKey('log', found.origin, parseVerifierKey('log', found.saved.key).publicKey);
   print(headline(found));
   printFacts([

@@ -1,6 +1,7 @@
 /**
  * Copies the object versions that plan.ts selects from the restored backup to the live server, using the
  * copier of `lockholm migrate`. A version that cannot be restored is reported, and does not stop the others.
+ * In a plan, `there` lists the versions in the backup, and `here` lists those on the live server.
  */
 import { HISTORY_PARAMETER, sourceHeaders } from '../../../../base/aws/migration.ts';
 import type { Headers } from '../../migrate/objects/connection.ts';
@@ -14,12 +15,15 @@ import type { RetrievalJob } from './contract.ts';
 import { needsVersioning, originOf, planKey, planRetrieval, type RetrievalPlan, readsAlike } from './plan.ts';
 import { reportSkipped } from './problems.ts';
 
-/** The key history of a delete marker, which is empty because no KMS key has ever encrypted it. */
+/**
+ * The header that lists an object's earlier KMS keys, as sent for a delete marker. The list is empty, because
+ * a delete marker is never encrypted.
+ */
 const NO_HISTORY = { [sourceHeaders.history]: Buffer.from('{"earlier":[]}').toString('base64') };
 
 /**
- * Copies all selected objects. `token` is the result of RetrieveObjects. Reports problems and rejects in the
- * same way as `copyBucket`.
+ * Copies all selected objects. `token` comes from the operator call RetrieveObjects, and authorizes the
+ * writes. Reports problems and rejects in the same way as `copyBucket`.
  */
 export async function copySelection(job: RetrievalJob, token: string): Promise<void> {
   const copy = await BucketCopy.open(job).catch((error: unknown) => reportError(job, error));
@@ -29,6 +33,7 @@ export async function copySelection(job: RetrievalJob, token: string): Promise<v
     const { key, there } = plan;
     const history = version.size === undefined ? NO_HISTORY : await readHistory(job, key, version);
     const described: Headers = { ...history, [sourceHeaders.retrieval]: token };
+    // These headers identify the original version, and the version that the write expects to be the newest.
     const stated = {
       [sourceHeaders.retrieval]: token,
       [sourceHeaders.history]: described[sourceHeaders.history] ?? '',
@@ -55,6 +60,8 @@ export async function copySelection(job: RetrievalJob, token: string): Promise<v
       try {
         return await copyKey(job, plan, write);
       } catch (error) {
+        // If another client has written the object meanwhile, plan again. Fail if the listing shows no
+        // change.
         if (!isSuperseded(error)) throw error;
         const next = planKey(await listPair(job, plan.key), job.overwrites);
         if (next.here[0]?.id === plan.here[0]?.id && next.here[0]?.date === plan.here[0]?.date) throw error;
@@ -78,6 +85,7 @@ async function copyKey(job: RetrievalJob, plan: RetrievalPlan, write: Write): Pr
   const { key, there, here, pending, skipped } = plan;
   let [top] = here;
   for (const version of pending) {
+    // Skip the backup's newest version if the live server already returns the same data.
     if (version === there[0] && readsAlike(version, top)) continue;
     try {
       top = await write(plan, version, top);
@@ -90,6 +98,7 @@ async function copyKey(job: RetrievalJob, plan: RetrievalPlan, write: Write): Pr
   if (skipped !== undefined) reportSkipped(job, skipped, key);
 }
 
+/** Returns the headers that describe a version's encryption history, from the temporary copy. */
 async function readHistory({ origin }: RetrievalJob, key: string, { id }: ListedVersion): Promise<Headers> {
   const body = await origin.fetch({ method: 'GET', key, query: { [HISTORY_PARAMETER]: '', versionId: id } });
   return JSON.parse(body.toString());

@@ -21,15 +21,18 @@ export interface Destination {
 }
 
 /**
- * A lifecycle rule that would expire a restored version within this many days is refused, because a retrieval
- * may take that long.
+ * The command refuses to run if a lifecycle rule would expire a restored version within this many days,
+ * because the retrieval itself may take that long.
  */
 const SOON_DAYS = 7;
 
 /** Loads the S3 service on demand, so that commands start without loading any service. */
 const loadS3 = () => import('../../../../server/services/s3/index.ts');
 
-/** Returns the bucket's lifecycle rules, or undefined if it is missing. Rejects if it cannot be used. */
+/**
+ * Returns the bucket's lifecycle rules, or undefined if the bucket is missing. Rejects if the bucket is in
+ * another Region or account, or if access is denied.
+ */
 export async function readRules(
   api: ApiClient,
   { Bucket: bucket, ExpectedBucketOwner }: Destination,
@@ -95,7 +98,7 @@ async function findExpiry(
   const { applies, expiryOf, midnightAfter } = await loadS3();
   if (version === pending.at(-1)) return expiryOf(rules, object, version.date);
   let first: Expiry | undefined;
-  // The days of a noncurrent version count from the write of the next version, which happens now.
+  // A noncurrent version ages from the time when the next version is written, which is now.
   for (const rule of rules) {
     if (rule.noncurrent === undefined) continue;
     const { days = 0, newer = 0 } = rule.noncurrent;
@@ -126,7 +129,8 @@ export async function createBucket(
       ...(lock && { ObjectLockEnabledForBucket: true }),
     });
   } catch (error) {
-    // An administrator may now create the bucket, and a later run must not change that bucket's settings.
+    // Remove the marker, so that a later run does not change the settings of a bucket that an administrator
+    // creates instead.
     if (error instanceof Error && error.name === 'AccessDenied') await rm(unfinished);
     throw error;
   }
@@ -147,7 +151,8 @@ export async function finishBucket(s3: S3, target: Destination, old: BucketRow):
       const Rules = [{ ApplyServerSideEncryptionByDefault, BucketKeyEnabled: encryption.bucketKey }];
       await s3.putBucketEncryption({ ...target, ServerSideEncryptionConfiguration: { Rules } });
     }
-    // A bucket whose versioning is suspended would keep only one version of each object.
+    // Enable versioning even if the old bucket had suspended it. Otherwise only one version of each object
+    // would be kept.
     if (versioning !== undefined && (await s3.getBucketVersioning(target)).Status === undefined)
       await s3.putBucketVersioning({ ...target, VersioningConfiguration: { Status: 'Enabled' } });
   } catch (error) {

@@ -2,11 +2,11 @@
  * Decides which versions of an object `lockholm backup retrieve` restores. `there` lists the versions in the
  * backup, and `here` those on the live server, both newest first.
  *
- * A migration must not restore what was deleted on the live server, so it records what it has copied. A
- * retrieval is meant to restore deleted versions, so it needs only the two listings. Each copy carries the
- * name of its original version, and a version counts as present if the original or any copy of it exists.
- * Each write names the version that it expects to be the newest. A stale plan therefore causes a refused
- * request, and never a duplicate.
+ * The plan needs only those two listings. Unlike a migration, a retrieval keeps no record of what it has
+ * copied, because it is meant to bring back deleted versions. Each copy carries the name of its original
+ * version, and a version counts as present if the original or any copy of it exists. Each write names the
+ * version that it expects to be the newest. A stale plan therefore causes a refused request, and never a
+ * duplicate.
  */
 import { type KeyPair, listPair, listPairs } from '../../migrate/objects/listing.ts';
 import { type ListedVersion, NULL_VERSION, nameOf } from '../../migrate/objects/page.ts';
@@ -16,12 +16,17 @@ export interface RetrievalPlan extends KeyPair {
   /** The versions to write, oldest first. */
   readonly pending: readonly ListedVersion[];
   /** Why other versions are not written. */
+  /**
+   * Why other versions are not written: the live object `exists`, or the missing versions are older than
+   * versions that an earlier run restored (`below-newer`).
+   */
   readonly skipped?: 'exists' | 'below-newer';
 }
 
 /** Returns the name that a version and all its copies share. */
 export const originOf = (version: ListedVersion): string => version.sourceName ?? nameOf(version);
 
+/** Whether the version is a delete marker. */
 const isMarker = (version: ListedVersion | undefined): boolean =>
   version !== undefined && version.size === undefined;
 
@@ -42,8 +47,8 @@ export function planKey(pair: KeyPair, overwrites: boolean): RetrievalPlan {
   const toWrite = (versions: readonly ListedVersion[]) =>
     versions.filter((version) => version === newest || isMissing(version)).reverse();
   if (top === undefined || isMarker(top) || overwrites) return { ...pair, pending: toWrite(there) };
-  // Look below the versions that earlier runs restored. If the object was missing or deleted there, an
-  // earlier run was interrupted or skipped some versions, and this run continues it.
+  // Find the newest live version that no earlier run restored. If there is no such version, or it is a delete
+  // marker, an earlier run was interrupted or skipped versions, and this run continues it.
   const names = new Set(there.map(originOf));
   const own = here.find(({ sourceName }) => sourceName === undefined || !names.has(sourceName));
   if (own !== undefined && !isMarker(own)) return { ...pair, pending: [], skipped: 'exists' };
@@ -66,7 +71,7 @@ export function needsVersioning({ here, pending }: RetrievalPlan, overwrites: bo
   );
 }
 
-/** Yields a plan for each selected key. */
+/** Yields a plan for each selected object. */
 export async function* planRetrieval(job: RetrievalJob): AsyncGenerator<RetrievalPlan> {
   const { prefix, overwrites } = job;
   const isOneObject = prefix !== '' && !prefix.endsWith('/');

@@ -3,7 +3,7 @@
  * copies them from there to the live server. See docs/internals/decisions/retrieval.md.
  *
  * Every check that can refuse the retrieval precedes the call of RetrieveObjects, because that call uses up
- * the custodians' approval.
+ * the multi-party approval, if the server requires one.
  */
 
 import { existsSync } from 'node:fs';
@@ -57,7 +57,7 @@ interface Run {
   readonly input: RetrievalInput;
   readonly options: RetrieveOptions;
   readonly live: LiveServer;
-  /** The signed request, if the server has custodians. */
+  /** The signed request, if the server requires multi-party approval. */
   readonly approval: string | undefined;
   readonly problems: Problems;
   readonly signal: AbortSignal;
@@ -80,6 +80,7 @@ export async function retrieve(
     ToBucket: options.to ?? bucket,
     Overwrite: options.overwrite === true,
   };
+  // With `--request`, only write a request for multi-party approval.
   if (await writeRequest(options.data, 'RetrieveObjects', input, options)) return;
   const approval = await readApproval(input, options);
   const stopping = new AbortController();
@@ -113,8 +114,8 @@ export async function retrieve(
 }
 
 /**
- * Returns the signed request from `--approval`, or undefined if the server needs none. The server verifies
- * the approval later. This early check only prevents a long restore from ending in a refusal.
+ * Returns the signed request from `--approval`, or undefined if the server requires no approval. The server
+ * verifies the approval later. This early check only prevents a long restore from ending in a refusal.
  */
 async function readApproval(
   input: RetrievalInput,
@@ -122,6 +123,7 @@ async function readApproval(
 ): Promise<string | undefined> {
   const { Custodians } = await callOperator(data, 'DescribeCustodians', {});
   if (approval === undefined) {
+    // The server returns JSON, which is `null` if multi-party approval is off.
     if (Custodians === 'null') return undefined;
     throw new Failure(
       'One operator cannot do this alone. To ask the custodians, repeat the command with --request FILE --by YOUR-NAME --reason TEXT',
@@ -191,6 +193,7 @@ async function copyFromBackup(run: Run, open: OpenRetrieval, findShares: FindSha
   });
 }
 
+/** Returns the job that copies from the temporary server on `socketPath` to the live server. */
 function jobOf(
   { input, live, problems, signal }: Run,
   region: string,

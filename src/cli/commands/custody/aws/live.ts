@@ -17,7 +17,10 @@ import { askMfaCode } from '../../../terminal/mfa-prompt.ts';
 import { type ProgressLine, progressLine } from '../../../terminal/progress.ts';
 import type { LiveOptions } from './options.ts';
 
-/** Examines one account after the other, which bounds the number of open connections. */
+/**
+ * Collects the settings of the selected accounts. The accounts are read one at a time, which limits the
+ * number of open connections. The returned `recording` holds AWS's responses.
+ */
 export async function examineLive(
   options: LiveOptions,
   { withTags = false } = {},
@@ -46,7 +49,7 @@ export async function examineLive(
     await checkRegions(recording);
     for (const account of accounts) {
       surveys.push(await surveyAccount(recording, account, { withTags }));
-      // An account's resources can name keys of other accounts, so any connection may be open.
+      // Close the connections of all accounts, because reading one account can involve keys in the others.
       for (const { close } of entries.values()) close?.();
     }
   } finally {

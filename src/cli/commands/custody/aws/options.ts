@@ -6,6 +6,7 @@ import { type OptionsOf, optionGroup } from '../../../terminal/options.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
 
 const repeat = (value: string, earlier: readonly string[] = []): readonly string[] => [...earlier, value];
+/** The options that select real AWS accounts. They conflict with `--from` and `--demo`. */
 const LIVE = ['profile', 'role', 'organization', 'region'];
 
 const addFlags = optionGroup((command) =>

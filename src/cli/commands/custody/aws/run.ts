@@ -1,6 +1,7 @@
 /**
  * The main flow of `lockholm custody aws`, which reports who can read the data in AWS accounts. It evaluates
- * live accounts, a saved recording or a demo, writes the requested outputs, and sets the exit code.
+ * live accounts, AWS responses that an earlier run has saved (a recording), or a demo, writes the requested
+ * outputs, and sets the exit code.
  */
 
 import { access, open, readFile } from 'node:fs/promises';
@@ -31,6 +32,7 @@ import { printJson, printLines, printNotice } from '../../../terminal/output.ts'
 import type { AwsOptions } from './options.ts';
 import { awsSummary } from './summary.ts';
 
+/** The line width if the output is not a terminal. */
 const PIPE_WIDTH = 100;
 
 export async function runAws(options: AwsOptions): Promise<void> {
@@ -72,7 +74,7 @@ function requireCheck(text: string): AwsCheck {
 
 async function examine(options: AwsOptions): Promise<{ recording: Recording; report: AwsReport }> {
   const selection = parseSelection(options);
-  // A saved file has the tags, so that any selection can be applied to it later.
+  // Always collect tags for `--save`, so that a later run can select resources by tag.
   const reading = { withTags: Boolean(options.save || (selection && needsTags(selection))) };
   const replay = async (recording: Recording) => {
     const { head } = recording;
@@ -100,6 +102,7 @@ async function readRecording(file: string): Promise<Recording> {
   }
 }
 
+/** Throws a Failure if a `--fail-if` condition is met (exit code 3), or cannot be ruled out (exit code 4). */
 function enforce(report: AwsReport, checks: ReadonlyMap<string, AwsCheck>): void {
   const byCode = Map.groupBy(checks, ([, check]) => runAwsCheck(report, check));
   for (const [code, words] of [

@@ -41,7 +41,7 @@ export function awsSummary(report: AwsReport, columns: number, page?: string): r
     '',
   ];
   const { baseline } = report;
-  // With a baseline, the changes take the place of the recommendations.
+  // When comparing with an earlier report (the baseline), show the changes instead of the recommendations.
   const recommended = baseline ? [] : recommendations(report);
   return [
     ...block(...notAwsNotes(report), scopeText(report), ...selectionNotes(report)),
@@ -69,7 +69,10 @@ const statedAccess: Readonly<Record<Exclude<Level, 'not-known'>, string>> = {
   no: 'no access',
 };
 
-/** Counts the resources by the answer that they get if AWS's statements about its operators are true. */
+/**
+ * Returns a sentence that counts the resources by AWS's level of access, assuming that AWS's statements about
+ * its own staff are true.
+ */
 function statedText({ resources }: AwsReport): string {
   const at = (level: Level) => resources.filter(({ ifStatementsHold }) => ifStatementsHold === level).length;
   const known = levels.flatMap((level) =>
@@ -101,7 +104,10 @@ function recommendations(report: AwsReport): readonly string[] {
   return [migrationText(report) ?? [], first, unmovedTexts(plan)].flat();
 }
 
-/** Returns a text for each kind that was found, the most important first, and then names the other kinds. */
+/**
+ * Returns a text for each kind of finding that occurs, the most important first, and then lists the kinds
+ * that do not occur.
+ */
 function findingTexts({ findings, mayHide }: AwsReport): readonly string[] {
   const byKind = Map.groupBy(findings, ({ kind }) => kind);
   const texts = [...byKind].map(

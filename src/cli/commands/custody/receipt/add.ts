@@ -1,6 +1,6 @@
 /**
  * `lockholm custody receipt add`: records the receipt that an HSM signed when it exported a key, so that the
- * custody report can trace the key's origin once it is imported into KMS.
+ * custody report can trace the key's origin once the key is imported into KMS.
  */
 
 import type { Command } from 'commander';

@@ -1,7 +1,7 @@
 /**
- * Compares an HSM's saved audit log with its heads: the sequence numbers and hashes of its then newest
- * entries, which the server has recorded in the tenant's own audit log. A mismatch shows that the HSM's log
- * was rewritten.
+ * Compares an HSM's saved audit log with the *heads* that the server has recorded in the tenant's own audit
+ * log. A head is the sequence number and hash of the HSM's newest entry at some time. A mismatch shows that
+ * the HSM's log was rewritten.
  */
 import { lineHash } from '../../../../keys/hsm/protocol/audit.ts';
 import type { ProfileOptions } from '../../../client/api-profile.ts';
@@ -13,7 +13,7 @@ export interface Head {
   readonly hash: string;
 }
 
-/** Returns the heads of the HSM with this identity, oldest first. */
+/** Returns the heads of the HSM with this identity (the fingerprint of its public key), oldest first. */
 export async function readHeads(options: ProfileOptions, identity: string): Promise<readonly Head[]> {
   const log = await TenantLog.open({ ...options, event: 'RecordAuditHead' });
   const heads: Head[] = [];

@@ -60,8 +60,8 @@ async function verify(options: Options, file = ''): Promise<Answer> {
     .toString('utf8')
     .split('\n')
     .filter((line) => line !== '');
-  // A complete log records all of the HSM's signing keys, ending with the given one. A partial log must start
-  // with it.
+  // A complete log records all of the HSM's signing keys, and the last must be the given key. A partial log
+  // is verified with the given key from its first entry.
   const whole = lines.at(0)?.includes('"sequence":1,') === true;
   const { entries, problem } = whole ? checkAudit(lines) : checkAudit(lines, key);
   if (problem !== undefined) throw new Failure(`${file}: entry ${problem.at} ${problems[problem.problem]}.`);
@@ -72,6 +72,7 @@ async function verify(options: Options, file = ''): Promise<Answer> {
   const identity = identityFingerprint(key);
   const signed = lastSigned(lines, first.sequence);
   const open = signed < last.sequence ? ` The entries after ${signed} are not covered by a signature.` : '';
+  // `--journal` also compares the file with the hashes that the server recorded in the account's audit log.
   const journal = options.journal
     ? compareHeads(lines, first.sequence, await readHeads(options, identity))
     : undefined;
@@ -98,7 +99,8 @@ const lastSigned = (lines: readonly string[], first: number): number =>
   first + lines.findLastIndex((line) => !line.endsWith(`\t${UNSIGNED}`));
 
 /**
- * Anyone can forge a log that is signed by a key of their own, so the log's last key must be the trusted one.
+ * Throws a Failure unless the log's last signing key is the trusted `key`. Otherwise anyone could forge a log
+ * by signing it with another key.
  */
 function requireKey(entries: readonly AuditEntry[], key: Buffer, file: string, whole: boolean): void {
   const named = entries.filter(({ opcode }) => opcode === 'IDENTITY').at(-1);

@@ -1,6 +1,7 @@
 /**
- * `lockholm hsm certificate renew`: replaces the certificate of an HSM cluster, and optionally its CA. The
- * trust model is described in docs/internals/decisions/cluster-key.md.
+ * `lockholm hsm certificate renew`: replaces the certificate of an HSM cluster, and optionally its CA, whose
+ * certificate is the *trust anchor* of the cluster's clients. The trust model is described in
+ * docs/internals/decisions/cluster-key.md.
  */
 
 import { type Command, Option } from 'commander';
@@ -67,6 +68,10 @@ export function registerRenew(certificate: Command): void {
   });
 }
 
+/**
+ * Returns the function that supplies the new certificate and trust anchor. `former` is the current trust
+ * anchor.
+ */
 async function certifierOf(
   { signedCert, newTrustAnchor, createCa }: Options,
   former: string,
@@ -84,7 +89,7 @@ async function certifierOf(
 
 /**
  * Signs the cluster's certificate with a new CA. The CA's certificate is saved before the HSMs receive it,
- * because no client could connect without it.
+ * because no client could connect without that certificate.
  */
 async function certifyWithNewCa(
   { clusterId, clusterCertificate }: HsmPeer,

@@ -3,7 +3,10 @@ import { setChangeAction } from '../../../hsm-client/answer.ts';
 import { savePin } from '../../../hsm-client/cluster-key-pins.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 
-/** Registers `lockholm hsm cluster-key replace`, which also pins the new key for this user. */
+/**
+ * Registers `lockholm hsm cluster-key replace`, which replaces the key that certifies a cluster's HSMs. It
+ * also pins the new key in this user's local state.
+ */
 export function registerReplace(clusterKey: Command): void {
   const command = clusterKey
     .command('replace')

@@ -1,6 +1,6 @@
 /**
- * `lockholm hsm cluster zeroize`: erases every HSM of a cluster, after checking that exactly its members are
- * selected.
+ * `lockholm hsm cluster zeroize`: erases every HSM of a cluster, after checking that the user has selected
+ * all of its HSMs and no others.
  */
 
 import type { Command } from 'commander';
@@ -45,7 +45,7 @@ export function registerZeroize(cluster: Command): void {
   });
 }
 
-/** Returns the ids of the cluster's members. Rejects with a Failure unless exactly these are selected. */
+/** Returns the IDs of the cluster's HSMs. Rejects with a Failure unless `targets` are exactly those HSMs. */
 async function requireAll(
   targets: readonly Target[],
   options: Options,

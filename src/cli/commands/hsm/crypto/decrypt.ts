@@ -28,6 +28,7 @@ async function decrypt(options: TextOptions): Promise<Answer> {
   const [handle, plaintext] = await withUserSession(options, async ({ connection }) => {
     const key = await findOne(connection, options.filter);
     const iv = text.subarray(0, IV_SIZE);
+    // The ciphertext, followed by the tag.
     const sealed = text.subarray(IV_SIZE);
     const made = await connection.call('decrypt', { handle: key.handle, iv, sealed, aad });
     return [key.handle, Buffer.from(made.plaintext)] as const;

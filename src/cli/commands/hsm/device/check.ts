@@ -21,9 +21,11 @@ import { readPin } from './login.ts';
 
 const MEASURE_MS = 500;
 /**
- * The timeout of the check, which is a single call to the broker and takes far longer than an HSM's calls.
+ * The timeout of the check, which is a single call to the broker. That call takes far longer than a normal
+ * call.
  */
 const DEADLINE_MS = 120_000;
+/** Allows the broker to be unresponsive for as long as the check may take. */
 const LIVENESS_LIMITS = { everyMs: DEADLINE_MS, silentTurns: 1, busyTurns: 1 };
 const TOO_SLOW = `it takes more than ${CALL_MS / 1000} seconds to generate a key and find it again`;
 const BEFORE_DECLARING =
@@ -35,12 +37,13 @@ const DERIVATION_TEXTS: Readonly<Record<Derivation, string>> = {
 };
 
 interface Target {
-  /** The token's name. It is printed, so it never contains a path or a URI parameter. */
+  /** The token's name. It is printed, so for safety it never contains a path or a URI parameter. */
   readonly name: string;
   readonly settings: TokenSettings;
+  /** The label of the seal's key in the token. */
   readonly sealLabel: string;
   readonly pinFile?: string;
-  /** Advice for a module that does not find its token. */
+  /** Advice that is appended to errors, in case the vendor's module cannot find its token. */
   readonly hint: string;
 }
 
@@ -92,7 +95,7 @@ function explain({ code, message }: HsmError, { hint }: Target): string {
   return `${message}.${hint}`;
 }
 
-/** Parses a seal's PKCS#11 URI. The module gets the whole environment, as it does in the server. */
+/** Parses a seal's PKCS#11 URI. The vendor's module gets the whole environment, as it does in the server. */
 function targetOfUri(uri: string): Target {
   const parsed = parseKeyUri(uri);
   if (parsed === undefined)
@@ -113,6 +116,7 @@ function targetOfUri(uri: string): Target {
   };
 }
 
+/** Looks up a token by its name in the devices file. Throws a Failure. */
 function findDevice(file: string | undefined, name: string): Target {
   if (file === undefined)
     throw new Failure(`Name the file that describes ${name} with --devices.`, EXIT_USAGE);

@@ -1,5 +1,6 @@
 /**
- * `lockholm hsm device login`: gives a cluster's HSMs the PIN of the PKCS#11 token that stores their keys.
+ * `lockholm hsm device login`: gives a cluster's HSMs the PIN of the PKCS#11 token (the hardware HSM) that
+ * stores their keys.
  */
 
 import type { Command } from 'commander';

@@ -15,6 +15,7 @@ import {
 import { curves } from '../../../../keys/hsm/protocol/mechanisms.ts';
 import { CKA, CKK, CKO } from '../../../../keys/pkcs11/constants.ts';
 
+/** An attribute's values, by their names on the command line. */
 type Words = Readonly<Record<string, number | Buffer>>;
 
 const parameters = (curve: keyof typeof curves): Buffer => Buffer.from(curves[curve].parameters, 'hex');
@@ -29,6 +30,7 @@ export const curveNames = {
   ed25519: parameters('ed25519'),
 } as const;
 
+/** The attributes whose name on the command line is not derived from their PKCS #11 name. */
 const renamed: Partial<Record<AttributeName, string>> = {
   VALUE_LEN: 'key-length-bytes',
   MODULUS_BITS: 'modulus-size-bits',
@@ -53,10 +55,11 @@ const words: Partial<Record<AttributeName, Words>> = {
 };
 
 const wordFor = (name: AttributeName): string => renamed[name] ?? name.toLowerCase().replaceAll('_', '-');
+/** Whether the attribute can be given and shown as text. */
 const hasText = (name: AttributeName): boolean =>
   name !== 'VALUE' && !['template', 'numbers'].includes(attributeKind(CKA[name]));
 
-/** Parses `NAME=VALUE`, and adds it to the earlier ones. Throws InvalidArgumentError. */
+/** Parses `NAME=VALUE`, and adds it to the attributes in `before`. Throws InvalidArgumentError. */
 export function parseAttribute(given: string, before: AttributeValues = {}): AttributeValues {
   const [, word, text = ''] = /^([^=]*)=(.*)$/s.exec(given) ?? [];
   const name = (Object.keys(CKA) as AttributeName[]).find((each) => wordFor(each) === word && hasText(each));

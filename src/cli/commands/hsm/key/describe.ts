@@ -1,6 +1,6 @@
 /**
- * Reads and formats the description of an HSM key. It has cloudhsm-cli's fields, and adds the key's origin,
- * exports, uses and lineage (an id that all copies of the key share).
+ * Reads and formats the description of an HSM key. The description has the fields of AWS's cloudhsm-cli, and
+ * adds the key's origin, exports, uses and lineage (an id that all copies of the key share).
  */
 
 import type { FieldType } from '../../../../base/wire/codec.ts';
@@ -20,6 +20,7 @@ import { showAttributes, showTemplates, templateText } from './attributes.ts';
 export type KeyInfo = FieldType<typeof messages.describeKey.reply>['key'] & {
   readonly attributes: ReturnType<typeof showAttributes>;
   readonly protection: KeyProtection;
+  /** Whether the key depended on a protection rule of an earlier version, which no longer applies. */
   readonly hasLostRule: boolean;
   readonly templates: ReturnType<typeof showTemplates>;
 };
@@ -39,6 +40,7 @@ export async function describeKey(connection: HsmConnection, handle: string): Pr
     checkValue: Buffer.from(key.checkValue),
     attributes: showAttributes(attributes),
     templates: showTemplates(attributes),
+    // Treat an unknown level as the weakest: the key is only as safe as its wrapped copies.
     protection: keyProtections[protection] ?? 'as-its-blob',
     hasLostRule,
   };
@@ -89,7 +91,10 @@ function exportStatus(key: KeyInfo): string {
   return key.neverExtractable ? 'never' : 'no longer';
 }
 
-/** The text for each protection level. `--json` prints the names instead, because scripts rely on them. */
+/**
+ * The text for each protection level. `--json` prints the levels' identifiers instead, because scripts rely
+ * on them.
+ */
 const protectionText: Readonly<Record<KeyInfo['protection'], string>> = {
   'never-leaves': 'stays in the HSMs',
   'trusted-wrap': 'needs a trusted key',

@@ -4,7 +4,7 @@ import { HOURS_PER_YEAR, prices } from '../../../../custody/prices.ts';
 
 const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
 
-/** The risk of any export. Quorum approvers see this text too. */
+/** The text that explains the risk of any export. Administrators who approve an export see it too. */
 export const EXPORT_GIVES_UP = `The risk: anyone who can unwrap the copy has the key. In KMS, that includes the server's operator, root on its
   machine, and any government that can compel them. Locking or erasing the HSMs does not stop them, and the HSMs do
   not log their use of the key.`;

@@ -72,8 +72,8 @@ const addPairOptions = optionGroup((command) =>
 
 function generate(options: Options, mechanism: number, parameters: AttributeValues): Promise<Answer> {
   const { publicAttributes, privateAttributes } = options;
-  // Always set CKA_ID. OpenSSH and Java match the private key to the public key by it, and otherwise pick any
-  // key.
+  // Always set CKA_ID. OpenSSH and Java match the private key to the public key by this attribute, and pick
+  // an arbitrary key without it.
   const ID = privateAttributes?.ID ?? publicAttributes?.ID ?? randomBytes(ID_SIZE);
   const publicTemplate = storedTemplate(options.publicLabel, { ID, ...publicAttributes, ...parameters });
   const templates = safeTemplates(options, privateAttributes ?? {}, mechanism === CKM.EC_KEY_PAIR_GEN);

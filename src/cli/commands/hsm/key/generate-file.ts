@@ -17,6 +17,7 @@ export function registerGenerateFile(key: Command): void {
     .requiredOption('--path <file>', 'the file to write', parsePath)
     .option('--encoding <encoding>', 'the file format; only pem is supported', requirePem);
   setAnswerAction(addLoginOptions(command), async (options) => {
+    // If both keys of a pair match, prefer the public key, which has the attribute `verify-recover`.
     const { attributes } = await withUserSession(options, ({ connection }) =>
       findOne(connection, options.filter, 'key', hasAttribute('verify-recover')),
     );

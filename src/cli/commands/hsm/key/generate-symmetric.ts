@@ -49,7 +49,7 @@ export function registerGenerateSymmetric(key: Command): void {
 
 /**
  * Generates the key, and returns its handle. A default AES-256 key uses the call `generateKey`, because only
- * that call can create keys for custom key stores, and keys in a hardware HSM.
+ * that call can create a key for a custom key store or in a hardware HSM.
  */
 async function generate(connection: HsmConnection, mechanism: number, options: Options): Promise<string> {
   const { keyLengthBytes: VALUE_LEN, attributes, usage, unwrapTemplate } = options;

@@ -61,6 +61,7 @@ const jwkCurves: Readonly<Record<string, Buffer>> = {
   secp256k1: curveNames.secp256k1,
   Ed25519: curveNames.ed25519,
 };
+/** The first byte of an elliptic curve point in uncompressed form. */
 const UNCOMPRESSED = Buffer.of(4);
 
 function componentsOf(spki: Buffer): AttributeValues {

@@ -15,7 +15,7 @@ export interface KeyFilter {
 
 export const FILTER = 'key-reference=0x... or attr.NAME=VALUE, such as attr.label=payroll';
 
-/** Parses one condition, and adds it to the earlier ones. Throws InvalidArgumentError. */
+/** Parses one condition, and adds it to the conditions in `before`. Throws InvalidArgumentError. */
 export function parseFilter(given: string, before: KeyFilter = {}): KeyFilter {
   if (given.startsWith('attr.'))
     return { ...before, attributes: parseAttribute(given.slice('attr.'.length), before.attributes) };
@@ -48,9 +48,10 @@ export async function findKeys(
 }
 
 /**
- * Returns the only matching key, and rejects if there is none or several.
+ * Returns the only matching key, and rejects unless exactly one key matches.
  * @param what The key's description in error messages.
- * @param suitable Narrows the matches, unless none would remain. The two keys of a pair often share a label.
+ * @param suitable Selects among several matches, because the two keys of a pair often share a label. It is
+ * ignored if no match satisfies it.
  */
 export async function findOne(
   connection: HsmConnection,

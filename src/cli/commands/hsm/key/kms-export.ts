@@ -36,7 +36,7 @@ interface ImportParameters {
   readonly validTo: number;
 }
 
-/** In base64. */
+/** The wrapped key and the HSM's signed receipt of the export, in base64. */
 interface WrappedKey {
   readonly wrapped: string;
   readonly receipt: string;
@@ -45,7 +45,10 @@ interface WrappedKey {
 /** What an earlier run has saved. */
 type Progress = ImportParameters | (ImportParameters & WrappedKey);
 
-/** A key is not wrapped for a token that could expire before the import. */
+/**
+ * An import token from KMS is replaced if it expires within this time, unless the key is already wrapped for
+ * it.
+ */
 const TOKEN_MARGIN_MS = 10 * 60_000;
 
 export async function exportToKms(alias: string, options: ExportOptions): Promise<void> {
@@ -117,7 +120,8 @@ function kmsKindOf(
 
 /**
  * Exports the key and imports it into KMS. A retry imports the saved bytes instead of exporting again,
- * because the custody report counts an export without a matching import as a copy with an unknown holder.
+ * because a second export would have no matching import. The custody report would count that export as a copy
+ * of the key with an unknown holder.
  */
 async function transfer(
   api: ApiClient,
@@ -141,8 +145,9 @@ async function transfer(
 }
 
 /**
- * Returns the saved progress, or requests and saves new import parameters. A quorum approves an export for
- * one wrapping key, so a repeated command must use the same one.
+ * Returns the saved progress, or requests and saves new import parameters. If the HSM's administrators must
+ * approve the export, they approve one specific wrapping key, so a repeated command must use the same
+ * parameters.
  */
 async function resumeOrStart(api: ApiClient, key: Key, file: string): Promise<Progress> {
   const saved = await readState<Progress>(file);
@@ -175,14 +180,18 @@ async function wrap(
     await writeState(file, { ...parameters, ...result });
     return result;
   } finally {
-    // A public key that is left behind is harmless, and its error must not hide that of the export.
+    // Ignore a failure here. A leftover public key is harmless, and this error must not hide an error of the
+    // export.
     await connection.call('deleteKey', { handle: wrappingKey.handle }).catch(() => undefined);
   }
 }
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 
-/** Records the export receipt if this user is the operator. Otherwise the server reads it from the HSMs. */
+/**
+ * Sends the HSM's signed receipt of the export to the server, if this user is the operator. Otherwise the
+ * server fetches the receipt from the HSMs later.
+ */
 async function submitReceipt(
   data: string,
   { connection }: HsmSession,

@@ -52,6 +52,7 @@ export function registerWrappings(
 ): void {
   for (const { name, alias, type, description } of wrappings) {
     const command = group.command(name).description(description);
+    // The RSA mechanisms, which are those without an alias, take hash options.
     if (alias === undefined)
       complete(addMgfOption(addHashOption(command)), (options) => ({ type, ...hashParameters(options) }));
     else complete(command.alias(alias), () => ({ type }));

@@ -28,9 +28,9 @@ export const templateOption = <Verb extends 'unwrap' | 'derive'>(verb: Verb) =>
   ).argParser(parseAttribute);
 
 /**
- * Returns the unwrap and derive templates of a new key. By default, they make every key that it unwraps or
- * derives non-extractable. Every elliptic curve private key gets a derive template, because its owner can set
- * CKA_DERIVE later.
+ * Returns the unwrap and derive templates of a new key. A template lists attributes that the HSM forces on
+ * every key that the new key unwraps or derives. By default, those keys are not extractable. Every elliptic
+ * curve private key gets a derive template, because its owner can set CKA_DERIVE later.
  */
 export function safeTemplates(
   { unwrapTemplate, deriveTemplate }: TemplateOptions,
@@ -73,7 +73,8 @@ export const newKeyFields = ({ label, usage, extractable }: NewKeyOptions) => ({
 });
 
 /**
- * Returns the template of a stored key. Throws a Failure for a session key, which would end with the command.
+ * Returns the template of a stored key. Throws a Failure for a session key, which would be erased when the
+ * command ends.
  */
 export function storedTemplate(label: string, values: AttributeValues = {}): Template {
   if (values.TOKEN === false)
@@ -82,8 +83,9 @@ export function storedTemplate(label: string, values: AttributeValues = {}): Tem
 }
 
 /**
- * Converts the options to a template. `fixed` describes the material. Throws a Failure for a key of a key
- * store.
+ * Converts the options to a template. `fixed` has the attributes that the key material determines, such as
+ * its type. Throws a Failure for `--usage kms`, because a key for a custom key store is not created from a
+ * template.
  */
 export function newKeyTemplate(options: NewKeyOptions, fixed: AttributeValues, isSecret = true): Template {
   const { label, usage, extractable, attributes } = options;

@@ -51,8 +51,8 @@ export function registerSetAttribute(key: Command): void {
 }
 
 /**
- * Returns the notice for a newly trusted key, with a warning if keys wrapped under it could be read. There is
- * no unwrap template if the private key is outside the HSMs.
+ * Returns the notice for a newly trusted wrapping key, with a warning if keys that are wrapped under it could
+ * be read. The argument is empty if the private half of the wrapping key is outside the HSMs.
  */
 function trustNotice([template]: readonly Template[]): string {
   const undo = 'To undo this, run the command again with --value false.';

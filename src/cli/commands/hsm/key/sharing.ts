@@ -10,8 +10,10 @@ import { filterOption, findOne } from './key-filter.ts';
 
 export interface Sharing {
   readonly name: 'share' | 'unshare';
+  /** The HSM call to send. */
   readonly message: 'shareKey' | 'unshareKey';
   readonly description: string;
+  /** The verb in the result: "USER `done` KEY". */
   readonly done: string;
 }
 

@@ -70,7 +70,8 @@ export function registerUnwrap(key: Command): void {
 }
 
 /**
- * Unwraps the key, and returns its handle. Only the call `unwrapKey` can create a key for a custom key store.
+ * Unwraps the key, and returns its handle. A key for a custom key store uses the call `unwrapKey`, because
+ * the general call `unwrapObject` cannot create such a key.
  */
 async function unwrap(
   connection: HsmConnection,

@@ -71,8 +71,8 @@ async function intoFiles(path: string, run: () => ReturnType<typeof wrap>): Prom
   const { data } = await writeNewFile(path, (writeKey) =>
     writeNewFile(receiptPath, async (writeReceipt) => {
       const made = await run();
-      // Write the receipt first, because a wrapped key without a receipt looks like one whose export was
-      // never recorded.
+      // Write the receipt first, because a wrapped key without a receipt would look like an unrecorded
+      // export.
       await writeReceipt(made.receipt);
       await writeKey(made.wrapped);
       return made;

@@ -49,7 +49,8 @@ export function registerApprove(member: Command): void {
     const shown = identityFingerprint(identity);
     const who = await credentials(options);
     await confirmIdentity(options, hsmId, shown);
-    // `--identity` identifies the joining HSM, so it must not be used to authenticate the approving one.
+    // `--identity` identifies the joining HSM, so it must not be used to authenticate the existing HSM that
+    // receives the approval.
     const { identity: _, ...members } = options;
     const clusterId = await withSession(members, who, async ({ connection }) => {
       await connection.call('approveMember', { hsmId, identity });
@@ -66,14 +67,14 @@ export function registerApprove(member: Command): void {
 export interface Candidate {
   readonly hsmId: string;
   readonly state: HsmState | undefined;
-  /** Its public key (SPKI, DER). */
+  /** The HSM's public key (SPKI, DER). */
   readonly identity: Buffer;
 }
 
 /**
- * Returns the identity to approve, or throws a Failure unless the HSM is waiting to join. An HSM that already
- * has a store keeps its identity key there, possibly under the unlock code of a cluster that the server
- * chose.
+ * Returns the public key to approve. Throws a Failure unless the HSM is new and waiting to join. An HSM that
+ * already has files stores its private key in them, and a hostile server may have the unlock code of those
+ * files.
  */
 export function requireJoining({ hsmId, state, identity }: Candidate): Buffer {
   if (state === 'joining') return identity;
@@ -108,8 +109,9 @@ async function findMember({ hsm: _, ...options }: Options, hsmId: string): Promi
 }
 
 /**
- * Compares the HSM's identity with the one that the user supplies. An approved HSM receives all keys, and the
- * server chooses which HSM responds, so the identity is never displayed for the user to copy.
+ * Compares the HSM's identity (the fingerprint of its public key) with the fingerprint that the user
+ * supplies. An approved HSM receives all keys, and a hostile server could substitute its own HSM. So the
+ * command never displays the fingerprint for the user to copy.
  */
 async function confirmIdentity({ identity }: Options, hsmId: string, shown: string): Promise<void> {
   if (identity === undefined) printNotice(`If you approve ${hsmId}, it gets every key of the cluster.`);

@@ -63,13 +63,13 @@ function parseId(given: string): string {
 
 interface HeldRequest {
   readonly request: PendingRequest;
-  /** The HSM that holds it. */
+  /** The HSM that stores the request. */
   readonly target: Target;
 }
 
 /**
- * Collects the pending requests of all HSMs, because a request exists only in the HSM that refused the call.
- * `gaps` has messages about the HSMs that could not be read.
+ * Collects the pending requests of all HSMs, because a request exists only in the HSM to which the requester
+ * sent it. `gaps` has messages about the HSMs that could not be read.
  */
 async function collectRequests(
   options: Options,

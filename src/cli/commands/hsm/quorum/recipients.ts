@@ -1,6 +1,6 @@
 /**
- * Determines whether the public key in an HSM quorum request, such as an export, is one of KMS's wrapping
- * keys.
+ * Determines whether the public key in a request that awaits the approval of HSM administrators, such as a
+ * key export, is one of the wrapping keys that KMS creates for imports.
  *
  * The HSM identifies a recipient only by its fingerprint, and KMS logs the fingerprint of each wrapping key
  * that it creates. A manual search of the audit log could be fooled, because the requester can put any
@@ -23,10 +23,16 @@ export type Recipient =
 
 export type ShownRequest = PendingRequest & { readonly recipient?: Recipient };
 
-/** KMS deletes a wrapping key after a day. The second day allows for a wrong clock. */
+/**
+ * How far back to search the audit log. KMS deletes a wrapping key after a day, and the second day allows for
+ * a wrong clock.
+ */
 const SINCE = '2d';
 
-/** Adds the recipient to each request that has a public key. A log that cannot be read makes it unknown. */
+/**
+ * Adds the recipient to each request that has a public key. If the audit log cannot be read, the recipient is
+ * `unknown`.
+ */
 export async function withRecipients(
   requests: readonly PendingRequest[],
   options: ProfileOptions,
@@ -50,7 +56,7 @@ async function readWrappingKeys(options: ProfileOptions): Promise<(fingerprint: 
   const { endpoint } = await loadProfile(options);
   if (crossesNetworkInPlaintext(endpoint))
     throw new Failure(`${endpoint.origin} uses plain HTTP, so an attacker on the network could forge it.`);
-  // Other requests do not need the client of the API, which is slow to load.
+  // Import the API client only now, because it is slow to load and other requests do not need it.
   const { TenantLog } = await import('../../audit/tenant-log.ts');
   const { data, profile, endpointUrl, region } = options;
   const search = { event: 'GetParametersForImport', since: SINCE };

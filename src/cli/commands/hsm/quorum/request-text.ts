@@ -1,4 +1,7 @@
-/** Describes a request that waits for an HSM cluster's quorum, for the administrators who decide on it. */
+/**
+ * Describes a request that needs the approval of several administrators (a quorum) of an HSM cluster. The
+ * text is for the administrators who decide on the request.
+ */
 
 import { asWord, printable, unpadded } from '../../../../base/text/printable.ts';
 import type { KeyShown, PendingRequest } from '../../../../keys/hsm/protocol/quorum.ts';
@@ -15,7 +18,10 @@ interface Wording {
   readonly risk: string;
 }
 
-/** Quotes a label. The requester chooses labels, which must not be able to imitate other lines. */
+/**
+ * Quotes a key's label. The requester chooses labels, so a label must not be able to imitate other lines of
+ * the output.
+ */
 const quoted = (label: string): string => unpadded(JSON.stringify(label));
 
 /** Shows a key's original label, so that a renamed copy cannot pass for a harmless key. */
@@ -48,7 +54,10 @@ function publicKeyLines(fingerprint: string, found: Recipient = { type: 'unknown
   ];
 }
 
-/** Describes a wrapping key. It protects the wrapped key only if no copy of it can exist outside the HSMs. */
+/**
+ * Describes a wrapping key. The wrapped key is protected only if no copy of the wrapping key can exist
+ * outside the HSMs.
+ */
 function wrappingKeyLines(key: KeyShown, found: Recipient | undefined): readonly string[] {
   if (key.fingerprint !== '') return publicKeyLines(key.fingerprint, found);
   const staysInside = key.origin === 'generated' && key.neverExtractable;
@@ -58,7 +67,10 @@ function wrappingKeyLines(key: KeyShown, found: Recipient | undefined): readonly
   ];
 }
 
-/** The warning for an unwrapped or derived key, which has a new handle, lineage and first label. */
+/**
+ * The warning for an unwrapped or derived key. Such a key has a new handle and label, so nothing shows which
+ * key it came from.
+ */
 const MAY_BE_ANOTHER_KEY =
   'Its name proves nothing: it may have the value of ANY key that was wrapped or derived before.';
 

@@ -51,6 +51,7 @@ const readQuorum = async ({ connection }: HsmSession) => ({
   mode: modes[(await connection.call('info', {})).mode],
 });
 
+/** Returns the administrators whose password was set by another person. */
 const withGivenPassword = ({ administrators }: Quorum): readonly string[] =>
   administrators.filter(({ hasOwnPassword }) => !hasOwnPassword).map(({ user }) => user);
 

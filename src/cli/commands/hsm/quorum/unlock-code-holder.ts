@@ -1,10 +1,11 @@
 /**
- * The instructions for handing a cluster's unlock code to a separate unlock-code holder.
+ * The instructions for handing an HSM cluster's unlock code, which decrypts the HSMs' files, to a person who
+ * is not one of its users.
  *
- * With the code and a backup, a person can decrypt every key without any HSM, and so bypass the quorum.
- * Moving the code's file is not enough, because the administrator who activated the cluster has seen the
- * code. So the code is replaced on the holder's machine, and the backups that the former code decrypts are
- * deleted.
+ * With the code and a backup, a person can decrypt every key without any HSM, and so bypass the quorum of
+ * administrators who must approve an export. Moving the code's file is not enough, because the administrator
+ * who activated the cluster has seen the code. So the code is replaced on the holder's machine, and the
+ * backups that the former code decrypts are deleted.
  */
 import { secretsTagCommand } from '../../../../base/aws/secrets-tag.ts';
 import { changePasswordCommand } from '../../../hsm-client/quorum-state.ts';

@@ -12,8 +12,8 @@ import {
 import { Failure } from '../../../terminal/failure.ts';
 
 /**
- * Verifies a receipt against the trust anchor and returns its statement. If `cluster` (PEM) is given, only
- * that cluster certificate and its renewals are accepted. Throws a Failure.
+ * Verifies a receipt against the CA certificate `anchor`, and returns its content. If `cluster` (PEM) is
+ * given, only that cluster certificate and its renewals are accepted. Throws a Failure.
  */
 export function readVerifiedReceipt(
   receipt: Buffer,
@@ -35,8 +35,9 @@ export function readVerifiedReceipt(
 }
 
 /**
- * Verifies an export receipt against the first cluster key of an authenticated HSM, so that receipts from
- * before a change of CA remain valid. Throws HsmError or a Failure.
+ * Verifies an export receipt, and returns its content. It trusts the oldest cluster key (the key that
+ * certifies the HSMs) of the authenticated HSM rather than the CA, so that receipts from before a change of
+ * CA remain valid. Throws HsmError or a Failure.
  */
 export function readExport(receipt: Buffer, { clusterKeys }: HsmPeer): ExportStatement {
   const statement = readFamilyReceipt(receipt, clusterKeys.at(-1) ?? '');

@@ -3,7 +3,7 @@
 import { callOperator } from '../../../client/operator-client.ts';
 
 export interface NewBackup {
-  /** Absent if none was made. */
+  /** The ID of the new backup. It is absent if the backup failed. */
   readonly 'hsm-backup-id'?: string;
   readonly text: string;
 }
@@ -13,8 +13,8 @@ const OLD_CODE =
   'server. Keep the OLD code as long as you keep them. If it leaked, delete them: anyone with that code can open them.';
 
 /**
- * Asks the server for a backup that the new code opens. A failure is returned as advice, because the code is
- * already replaced and a tenant may have no access to the operator's socket.
+ * Asks the server for a backup that the new unlock code decrypts. A failure is returned as advice, because
+ * the code is already replaced and a tenant may have no access to the operator's socket.
  */
 export async function backUpUnderNewCode(data: string, clusterId: string): Promise<NewBackup> {
   const made = await callOperator(data, 'BackUpHsmClusters', {

@@ -1,4 +1,6 @@
-/** The advice that is printed with a new unlock code of an HSM cluster. */
+/**
+ * The advice that is printed with an HSM cluster's new unlock code, the secret that decrypts the HSMs' files.
+ */
 export const KEEP_CODE =
   'Keep it in a safe place, away from this machine: no HSM shows it again. A stopped HSM of a manually unlocked\n' +
   'cluster cannot be decrypted without this code, and a lost code cannot be recovered.\n' +

@@ -2,9 +2,9 @@ import { secretsTagCommand } from '../../../../base/aws/secrets-tag.ts';
 import { callOperator } from '../../../client/operator-client.ts';
 
 /**
- * Records for the custody report that an unlock code was saved on the server's machine. The server's socket
- * is local, so the call succeeds only there. Returns advice and never rejects, because the code is already in
- * effect.
+ * Records for the custody report that an HSM cluster's unlock code was saved on the server's machine. The
+ * call uses the server's Unix socket, so it succeeds only on that machine. Returns advice and never rejects,
+ * because the code is already in effect.
  */
 export const recordSavedCode = (data: string, clusterId: string): Promise<string> =>
   callOperator(data, 'RecordSavedSecrets', { ClusterId: clusterId }).then(

@@ -41,12 +41,13 @@ export function registerReplace(unlockCode: Command): void {
   setAnswerAction(addLoginOptions(command), async (options) => {
     const file = options.unlockCodeFile;
     /**
-     * Replaces the code in two steps. `keep` stores the new code before the confirmation invalidates the old
-     * one.
+     * Replaces the code in two steps. `keep` stores the new code before the second step invalidates the old
+     * code.
      */
     const run = (keep: (code: string) => unknown = () => undefined) =>
       withUserSession(options, async ({ connection, user }) => {
         const { clusterId } = connection.peer;
+        // Whether the cluster requires several administrators to approve key exports.
         const isGuarded = await hasQuorum(connection);
         const { unlockCode: code } = await connection.call('replaceUnlockCode', {});
         await keep(code);

@@ -26,6 +26,7 @@ export function registerChangePassword(user: Command): void {
     const { advice, members } = await withSession(options, who, async ({ connection }) => {
       await requireRole(connection, username, options.role);
       const { receipt } = await connection.call('changePassword', { user: username, password });
+      // The saved password file of the default administrator is outdated now.
       if (username === ADMIN)
         await updateClusterProfile(connection.peer.clusterId, { passwordFile: undefined });
       return {

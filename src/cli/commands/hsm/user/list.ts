@@ -15,7 +15,7 @@ export function registerList(user: Command): void {
     const listed = users.map((each) => ({
       username: each.user,
       role: roleText(each.role),
-      // cloudhsm-cli has this field. Lockholm never locks users.
+      // These fields exist for compatibility with AWS's cloudhsm-cli. Lockholm never locks users.
       locked: 'false',
       mfa: [],
       quorum: [],

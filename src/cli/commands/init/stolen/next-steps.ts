@@ -1,4 +1,7 @@
-/** Prints the end of `init --restore --stolen`. The last line is always the command to run next. */
+/**
+ * Prints the final output of `init --restore --stolen`, which replaces a compromised server. The last line is
+ * always the command to run next.
+ */
 import { join } from 'node:path';
 import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import { loginLine } from '../../../../server/operator/tls/login-line.ts';
@@ -13,7 +16,7 @@ import type { RestorePlan } from '../restore-plan.ts';
 import { rootProfileOf } from './recovery-update.ts';
 import type { Completion, Pause } from './secure-server.ts';
 
-/** Returns a line that starts the server, and returns when it is ready for the next command. */
+/** Returns a shell command that starts the server, and waits until it is ready. */
 function startLine(layout: Layout): string {
   if (hasSystemd()) return startCommand(layout);
   const config = `--config ${quoteForShell(layout.settings)}`;
@@ -21,8 +24,8 @@ function startLine(layout: Layout): string {
 }
 
 /**
- * Returns the command that continues the restore. It omits settings, which the configuration file has by
- * then.
+ * Returns the command that continues the restore. It omits the flags for settings, because they are in the
+ * configuration file by then.
  */
 export function repeatCommand(
   { recovery, copy = '', layout }: RestorePlan,
@@ -59,8 +62,8 @@ export function showPause(
 }
 
 /**
- * Prints what is left after the restore. The exit code is 3 if a secret is still stolen, a check failed, or
- * the backup lacked data.
+ * Prints the steps that remain after the restore. The exit code is 3 if a stolen secret is still in use, a
+ * check failed, or the backup lacked data.
  */
 export function showCompletion(
   plan: RestorePlan,
@@ -106,7 +109,8 @@ export function showCompletion(
   const useProfiles = `export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(join(recovery, 'credentials'))}`;
   const secure = (account: string) =>
     `lockholm account secure --profile ${rootProfileOf(account)} --data ${quoteForShell(settings.data)}`;
-  // The company's account is the one in use, so its command is the last line.
+  // Secure the account in daily use first, so print its command as the last line. That is the single sign-on
+  // account, if there is one.
   const main = ownAccounts.find((account) => account !== FIRST_ACCOUNT) ?? ownAccounts[0];
   if (main === undefined) return;
   paragraph(

@@ -1,7 +1,7 @@
 /**
- * Updates the recovery folder after `init --restore --stolen` has rotated the seal. Every function can be
- * repeated. A seal is replaced or removed only after a durable copy of it exists under another name in the
- * recovery folder.
+ * Updates the recovery folder, which holds the secrets and settings that a restore needs, after `init
+ * --restore --stolen` has rotated the seal. Every function can be repeated. A seal is replaced or removed
+ * only after a durable copy of it exists under another name in the recovery folder.
  */
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
@@ -28,10 +28,11 @@ async function keepCopy(path: string, content: Buffer): Promise<void> {
   }
 }
 
-/** Copies the new seal to the recovery folder, and moves the earlier ones there from the seal's disk. */
+/** Copies the new seal to the recovery folder, and moves the earlier seals there from the server's disk. */
 export async function saveSeals({ recovery, settings }: RestorePlan): Promise<void> {
   const copy = join(recovery, SEAL_COPY);
   const present = Buffer.from(await readServiceFile(settings.seal));
+  // A seal's generation is a number that increases with each rotation.
   const generation = assertDefined(findGeneration(settings.seal), 'generation of the seal');
   const former = existsSync(copy) ? await readFile(copy) : undefined;
   if (former !== undefined && !former.equals(present)) {
@@ -66,13 +67,13 @@ export async function saveSettings({ recovery, layout, settings }: RestorePlan):
 export const rootProfileOf = (account: string): string => (account === FIRST_ACCOUNT ? 'default' : COMPANY);
 
 /**
- * Replaces the credentials file with one that has a new root access key for each of `accounts`. The stolen
- * seal MUST be out of use, or it would open the new keys.
+ * Replaces the credentials file with one that has a new root access key for each of `accounts`. The seal MUST
+ * have been rotated first, or the attacker could decrypt the new keys with the stolen seal.
  *
  * The attacker may have added settings such as `credential_process`, so the file is written from scratch, and
  * the old one is kept as `credentials.stolen`. Only the administrator's access key is carried over, so that
- * `account secure` finds that profile and renews it. The first line names the restore `id`, which shows a
- * repeated run that the file is complete.
+ * `account secure` finds that profile and renews it. The file's first line contains the restore's `id`, from
+ * which a repeated run detects that the file is already complete.
  */
 export async function replaceProfiles(
   plan: RestorePlan,

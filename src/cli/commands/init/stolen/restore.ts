@@ -1,16 +1,17 @@
 /**
  * `lockholm init --restore FOLDER --from BACKUP --stolen` replaces a compromised server:
- * docs/operations/incident-response.md.
+ * docs/operations/incident-response.md. FOLDER is the *recovery folder*, with copies of the seal and the
+ * configuration.
  *
  * The attacker has every secret of the old server, so the order of the steps matters:
  *
  * 1. The operator reviews the recovery folder, before anything that it names is run or contacted.
- * 2. The data is restored with the matching seal, and marked as stolen. The first start, whatever causes it,
- *    then suspends all accounts, records the theft and creates a new CA before the server listens. From that
- *    commit on, the server itself refuses stolen access keys and an early resume, so this command can stop at
- *    any step.
- * 3. The server is promoted onto an empty repository, and its seal is rotated.
- * 4. Only then are new access keys created, because the stolen seal would open earlier ones.
+ * 2. The data is restored with the matching seal, and marked as stolen. When the server first starts, for any
+ *    reason, it suspends all accounts, records the theft and creates a new CA before it listens. From then
+ *    on, the server itself refuses the stolen access keys, and refuses to resume an account that is not
+ *    secured. So it is safe to interrupt this command at any step.
+ * 3. The server is promoted, with a new and empty backup repository, and its seal is rotated.
+ * 4. Only then are new access keys created, because the stolen seal could decrypt keys created earlier.
  *
  * Every step can be repeated, and the same command continues after an interruption
  * (cli/setup/stolen-restore-progress.ts).
@@ -50,6 +51,7 @@ import { findStolenSecrets } from './secrets.ts';
 import { type Completion, hasOnlyFileSlot, type Pause, pause, secureServer } from './secure-server.ts';
 
 export interface StolenRestore extends RestoreOptions {
+  /** The path of the backup to restore (`--from`). */
   readonly copy: string;
   /** Whether the operator trusts the recovery folder without being asked. */
   readonly isConfirmed: boolean;
@@ -57,7 +59,7 @@ export interface StolenRestore extends RestoreOptions {
 
 /**
  * Replaces a compromised server, or continues an earlier run. Sets the exit code 3 if a step is left for the
- * operator. Rejects with an error for the operator.
+ * operator. If it rejects, the error's message is meant for the operator.
  */
 export async function restoreStolenServer(
   recovery: string,
@@ -82,15 +84,16 @@ export async function restoreStolenServer(
   const plan = await planRestore(draft, earlier !== undefined);
   await checkData(plan, earlier);
 
-  // The service's user must be able to pass through new folders. Every secret has an explicit mode.
+  // The service's user must be able to enter new folders. This exposes no secret, because each is written
+  // with an explicit mode.
   process.umask(0o022);
   for (const { code, keyFile } of plan.admissions) await fetchKey(code, keyFile);
   const ofThisRun = { command: repeatCommand(plan, options.shareFiles), recovery: plan.recovery };
   const restored = earlier ?? (await restoreWithMatchingSeal(plan, options, ofThisRun));
   const progress = { ...restored, ...ofThisRun, losses: restored.losses ?? 0 };
   await saveProgress(plan.layout, progress);
-  // A server that has started already owns its files, and may be changing them, so their owner is not set
-  // again.
+  // Skip the step that sets the data's owner if the server has already started. It owns its files by then,
+  // and may be changing them.
   const steps = machineSteps(plan, progress.seal).filter(
     ([what]) => what !== 'data' || plan.source !== 'survived',
   );
@@ -104,13 +107,17 @@ export async function restoreStolenServer(
   await rm(plan.layout.stolenRestore);
 }
 
-/** Returns the name of the newest recovery point in a backup, or undefined if it has none. */
+/**
+ * Returns the name of the newest recovery point in a backup, or undefined if the backup has no recovery
+ * point.
+ */
 const findNewestRecoveryPoint = (backup: string): string | undefined =>
   namesIn(join(backup, 'points')).toSorted().at(-1);
 
 /**
  * Returns the progress of an earlier run that has restored data. Rejects with Failure if the operator has
- * chosen another backup or time since, which may be because the first one was from after the intrusion.
+ * chosen another backup or time since then. The operator may have done so because the first choice was from
+ * after the intrusion.
  */
 async function findEarlierRun(
   { layout, settings }: RestoreDraft,
@@ -118,7 +125,8 @@ async function findEarlierRun(
 ): Promise<Progress | undefined> {
   const progress = await readProgress(layout);
   if (progress === undefined || namesIn(settings.data).length === 0) return undefined;
-  // The backup may have been deleted, and the printed command has no --at.
+  // A missing value is not a difference: the backup may have been deleted, and the command that was printed
+  // for continuing has no --at.
   const isSamePoint =
     (findNewestRecoveryPoint(copy) ?? progress.newestPoint) === progress.newestPoint &&
     (at ?? progress.at) === progress.at;
@@ -128,7 +136,10 @@ async function findEarlierRun(
   );
 }
 
-/** Throws Failure if the server would write to the backup that is restored, or its address is unknown. */
+/**
+ * Throws Failure if the server would write to the backup that is restored, or if the server's public URL is
+ * unknown.
+ */
 function checkPlaces({ settings, recovery, layout }: RestoreDraft, copy: string): void {
   const inside = [recovery, layout.folder].find((folder) => isWithin(folder, copy));
   if (inside !== undefined)
@@ -159,8 +170,10 @@ async function requireOwnRestore(data: string, backup: string | undefined): Prom
 async function checkData({ settings, source }: RestorePlan, earlier: Progress | undefined): Promise<void> {
   const { data, seal, keyHost } = settings;
   if (source === 'restored') await requireOwnRestore(data, earlier?.from);
+  // `losses` is saved only once this command has restored the data.
   if (source === 'survived' && earlier?.losses === undefined) throw otherRestore(data);
-  // The seal may have been rotated, so the stolen one must not be put in its place.
+  // Do not reinstall a missing seal. It may have been rotated, and the recovery folder still has the stolen
+  // seal.
   if (source === 'survived' && keyHost === null && !existsSync(seal))
     throw refusal(`The server has already started with ${seal}, which is missing now. Mount its disk.`);
   if (earlier === undefined && keyHost === null && existsSync(seal))
@@ -190,7 +203,8 @@ async function restoreWithMatchingSeal(
         return saveProgress(plan.layout, progress);
       });
   const losses = await restoreData(plan, { at, isStolen: true }, check);
-  // If an interrupted restore had filled PostgreSQL, this run has only completed it, and selected no seal.
+  // Check the result, because if an interrupted restore had filled PostgreSQL, this run has only completed
+  // that restore. It has then selected no seal, so the saved name is used.
   await requireOwnRestore(plan.settings.data, copy);
   const seal = progress.seal ?? (await readProgress(plan.layout))?.seal;
   if (seal !== undefined) print(`The matching seal is ${join(plan.recovery, seal)}.`);
@@ -198,8 +212,9 @@ async function restoreWithMatchingSeal(
 }
 
 /**
- * Runs `work` while the server runs. A system service is started, and keeps running. Otherwise a temporary
- * server listens on loopback, unless its start may need a person.
+ * Runs `work` while the server runs. A system service is started, and keeps running. Without a system
+ * service, a temporary server listens on loopback. If starting the server may need a person, it returns a
+ * `Pause` instead.
  */
 async function withServer(
   plan: RestorePlan,

@@ -1,7 +1,7 @@
 /**
- * Shows what a restore would take from the recovery folder. If that folder was connected during the
- * intrusion, the attacker could change every file in it, and only the operator can tell whether that
- * happened.
+ * Shows what a restore would take from the recovery folder, which holds copies of the seal and the
+ * configuration. If that folder was connected during the intrusion, the attacker could change every file in
+ * it, and only the operator can tell whether that happened.
  */
 import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -56,7 +56,10 @@ export function describeRecoveryFolder(draft: RestoreDraft): readonly string[] {
 const section = (title: string, items: readonly string[]): readonly string[] =>
   items.length === 0 ? [`${title}: none`] : [`${title}:`, ...items.map((item) => `  ${unpadded(item)}`)];
 
-/** Passwords in the URLs of proxies and of the database are hidden, but their hosts are shown. */
+/**
+ * Formats a setting's value. It hides the passwords in the URLs of proxies and of the database, but shows
+ * their hosts.
+ */
 function describeValue(key: string, value: unknown): string {
   if (typeof value !== 'string') return JSON.stringify(value);
   const url = key === 'store' ? URL.parse(value) : null;
@@ -66,8 +69,8 @@ function describeValue(key: string, value: unknown): string {
 }
 
 /**
- * Describes a slot of a seal, with the public key of each share holder. Names are not enough, because a
- * rotation encrypts the new shares to the same public keys.
+ * Describes a slot (an unseal method) of a seal, with the public key of each person who holds a Shamir share.
+ * Names are not enough, because a rotation encrypts the new shares to the same public keys.
  */
 const describeSlot = (slot: SlotState): string =>
   [

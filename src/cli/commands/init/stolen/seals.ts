@@ -1,6 +1,7 @@
 /**
- * Finds the seal that opens a backup. The recovery folder keeps every earlier seal, because a backup from
- * before a rotation needs the seal of that time.
+ * Finds the seal that decrypts a backup, among those in the recovery folder (the operator's copies of what a
+ * restore needs). That folder keeps every earlier seal, because a backup from before a rotation needs the
+ * seal of that time.
  */
 import { join } from 'node:path';
 import { SealError } from '../../../../keys/seal/file/error.ts';
@@ -26,7 +27,10 @@ export interface SealCopy {
 const describeSealFile = (path: string): SealState =>
   new ServerSeal(path, () => ({ data: path, sealCommand: null, sealPkcs11: null })).describe();
 
-/** Returns the generation of a seal, or undefined if the file is not a valid seal. */
+/**
+ * Returns a seal's generation, which increases with each rotation, or undefined if the file is not a valid
+ * seal.
+ */
 export function findGeneration(path: string): number | undefined {
   try {
     return describeSealFile(path).Generation;
@@ -38,7 +42,7 @@ export function findGeneration(path: string): number | undefined {
 
 /**
  * Returns the valid seals of the recovery folder, `seal` first. Earlier seals have names such as
- * `seal.generation-1` or `seal.~1~`. Throws SealError with the problem of `seal` if none is valid.
+ * `seal.generation-1` or `seal.~1~`. If no seal is valid, throws the SealError for the file `seal`.
  */
 export function listSeals(recovery: string): readonly SealCopy[] {
   const names = namesIn(recovery)
@@ -52,8 +56,9 @@ export function listSeals(recovery: string): readonly SealCopy[] {
 }
 
 /**
- * Returns a check that tries the seals of the recovery folder, and calls `select` with the name of the one
- * that opens the recovery point. Several seals can have one generation, for example after an earlier restore.
+ * Returns a check that tries the seals of the recovery folder, and calls `select` with the name of the seal
+ * that decrypts the recovery point. Several seals can have the same generation, for example after an earlier
+ * restore.
  */
 export function selectSeal(
   { recovery, readable }: RestoreDraft,
@@ -81,6 +86,7 @@ export function selectSeal(
     },
 
     async checkPoint(point) {
+      // The seals of the right generation that could not be unsealed.
       const closed: string[] = [];
       for (const { name } of seals.filter(({ state }) => state.Generation === point.generation)) {
         const settings = settingsFor(name);
@@ -89,7 +95,8 @@ export function selectSeal(
         else if (await requireOpensPoint(settings, seal, point).then(() => true, ignoreRefusal))
           return select(name);
       }
-      // Without its shares or its device, only the generation of a seal can be compared.
+      // A seal that cannot be unsealed, for lack of its shares or its hardware, is accepted if it is the only
+      // such seal of the right generation.
       const [first, ...others] = closed;
       if (first !== undefined && others.length === 0) return select(first);
       throw new Failure(

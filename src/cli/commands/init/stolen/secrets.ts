@@ -10,8 +10,9 @@ import { recoveryFiles } from '../../../setup/recovery-folder.ts';
 import type { RestoreDraft } from '../restore-plan.ts';
 
 /**
- * Returns one line for each secret, with its remediation. A file is left out if the operator has put one on
- * this machine that differs from its copy in the recovery folder. Call it before the restore changes either.
+ * Returns one line for each secret, with its remediation. A secret file counts as replaced, and is left out,
+ * if it differs from the old server's copy in the recovery folder. Call this before the restore changes
+ * either file.
  */
 export function findStolenSecrets({ settings, recovery }: RestoreDraft): readonly string[] {
   const isReplaced = (name: keyof Settings): boolean => {

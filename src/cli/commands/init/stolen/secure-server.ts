@@ -1,6 +1,7 @@
 /**
- * The steps of `init --restore --stolen` that need a running server: promotion, seal rotation, new root
- * access keys and a restore drill. A step that needs a person returns a `Pause` instead.
+ * The steps of `init --restore --stolen` (the replacement of a compromised server) that need a running
+ * server: promotion, seal rotation, new root access keys and a restore drill. A step that needs a person
+ * returns a `Pause` instead.
  */
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -37,7 +38,10 @@ export interface Pause {
 export interface Completion {
   readonly kind: 'complete';
   readonly target: StepsTarget;
-  /** The suspended accounts that have a new root profile in the recovery folder, and the other ones. */
+  /**
+   * The suspended accounts for which a new root access key was saved in the recovery folder's credentials
+   * file. `otherAccounts` are the remaining suspended accounts.
+   */
   readonly ownAccounts: readonly string[];
   readonly otherAccounts: readonly string[];
   readonly status: OperatorOutput<'GetStatus'>;
@@ -53,12 +57,16 @@ export const pause = (reason: string, ...steps: readonly string[]): Pause => ({
   steps,
 });
 
-/** Whether the seal has no slot whose key, PIN or shares a person must supply or replace. */
+/**
+ * Whether the seal is unsealed only by a key file, so that no person has to supply or replace a key, PIN or
+ * share.
+ */
 export const hasOnlyFileSlot = ({ Slots }: SealState): boolean => Slots.every(({ Kind }) => Kind === 'file');
 
 /**
- * Promotes the server, rotates its seal, updates the recovery folder, and tests the new backup. It skips what
- * an earlier run or a person has done. `id` is that of `Progress`. Rejects with Failure.
+ * Promotes the server, rotates its seal, updates the recovery folder (the copies that a restore needs), and
+ * tests the new backup. It skips what an earlier run or a person has done. `id` identifies the restore across
+ * repeated runs. Rejects with Failure.
  */
 export async function secureServer(
   plan: RestorePlan,
@@ -75,6 +83,8 @@ export async function secureServer(
       `The server in ${data} reports no compromise. Resume no account, and check: lockholm status`,
     );
   const target = await findStepsTarget(data);
+  // A restored server is a drill until it is promoted. With multi-party approval, custodians must approve
+  // that.
   if (Backup.Drill && target.hasCustodians) return askForPromotion(target);
   const promote = () => callOperator(data, 'PromoteServer', { UpToDate: false });
   await runStep('promote', backup, promote);
@@ -90,6 +100,8 @@ export async function secureServer(
   const status = await waitUntilServing(data);
   if (status.Theft?.Rotated === undefined)
     throw new Failure('The stolen seal is still in use. Read the server log, and repeat the command.');
+  // In a high-availability cluster, a rotation writes the new seal to a separate file, which must be
+  // installed.
   const next = settings.keyHost === null ? status.SealState.Next?.Path : undefined;
   if (next !== undefined && !readFileSync(next).equals(readFileSync(settings.seal)))
     return pause(
@@ -103,7 +115,8 @@ export async function secureServer(
     await saveSettings(plan);
   });
   const suspended = status.Backup.SuspendedAccounts;
-  // With custodians, a root access key needs their approval, and is encrypted to the account's recipient.
+  // Create no access keys under multi-party approval, where each needs approval and is encrypted to the
+  // account's owner.
   const isOwn = (account: string) =>
     !target.hasCustodians && (account === FIRST_ACCOUNT || account === settings.signInAccount);
   const ownAccounts = suspended.filter(isOwn);
@@ -116,7 +129,7 @@ export async function secureServer(
     ),
   );
   await runStep('drill', backup, async () => {
-    // A repeated promotion returns once the repository has a recovery point with everything up to now.
+    // Promote again to wait for the backup: the call returns once a recovery point has all changes so far.
     await promote();
     const words = drillText(plan, shareFiles);
     await runAsOperator(plan, ...words).catch((error: unknown) =>

@@ -24,13 +24,16 @@ import { printNotice } from '../../../terminal/output.ts';
 import { providerIn } from '../../custody/declare-tenant.ts';
 import type { AddOptions } from './options.ts';
 
-/** The steps of `--restore`: `giveUp` runs before the host is registered, and `restore` afterwards. */
+/**
+ * The steps of `--restore`. `giveUp` marks the old host as lost before this host is registered, and `restore`
+ * restores the HSMs afterwards.
+ */
 export interface Replacement {
   giveUp(): Promise<void>;
   restore(address: string): Promise<string>;
 }
 
-/** A machine that the account has, and the address at which the server connects to it. */
+/** A host that is registered in the account, and the address at which the server connects to it. */
 export interface Registered {
   readonly MachineId: string;
   readonly Address: string;
@@ -43,7 +46,8 @@ const POLL_MS = 500;
 const RETRY_MS = 5_000;
 
 /**
- * Returns the API client for the profile. Rejects with Failure if the host's key would be sent in plaintext.
+ * Returns the API client for the profile. Rejects with Failure if the host's pre-shared key would be sent in
+ * plaintext.
  */
 export async function openAccount(options: AddOptions): Promise<ApiClient> {
   const api = await ApiClient.open(options);
@@ -55,16 +59,16 @@ export async function openAccount(options: AddOptions): Promise<ApiClient> {
   return api;
 }
 
-/** Returns this machine's address towards the server, with the default port. */
+/** Returns the local address from which this machine reaches the server, with the default port. */
 export const defaultListen = async ({ endpoint }: ApiClient): Promise<string> =>
   addressText({ host: await addressTowards(endpoint.hostname), port: DEFAULT_PORT });
 
 /**
  * Registers a host that has just started, and returns the text to print.
  *
- * If registration fails, a host that is in use keeps running, because the server may be down or the profile's
- * access key may have been replaced. Any other host is stopped, and this function rejects. A host that was
- * marked as lost exits with code 2, so that its service is not restarted.
+ * If registration fails, a host that has had HSMs keeps running, because the server may be down or the
+ * profile's access key may have been replaced. Any other host is stopped, and this function rejects. A host
+ * that was marked as lost exits with code 2, so that its service is not restarted.
  */
 export async function addAtStart(
   api: ApiClient,
@@ -122,7 +126,10 @@ async function addMachine(
   ].join('\n');
 }
 
-/** Adds the machine or updates it, and declares its provider if the options name one. */
+/**
+ * Registers the host in the account, or updates its entry. It also declares the hosting provider for the
+ * custody report, if the options name one.
+ */
 export async function registerMachine(
   api: ApiClient,
   host: Pick<RunningHost, 'address' | 'hostId' | 'key'>,
@@ -143,8 +150,8 @@ export async function registerMachine(
       ...(zones !== undefined && { Zones: zones.split(',') }),
     });
   if (replacement !== undefined) {
-    // A conflict is expected, because the lost host still has these zones. Any other error, such as a refused
-    // address, must surface before that host is marked as lost.
+    // Try the registration first, so that an error such as a refused address appears before the old host is
+    // marked as lost. A conflict is expected, because the old host still has these Availability Zones.
     await add().catch(ignoreError('ConflictException'));
     await replacement.giveUp();
   }
@@ -159,13 +166,13 @@ export function isSameMachine({ MachineId, AddedBy }: model.HsmMachine, hostId: 
   return hostId !== undefined && MachineId === tenantMachineId(account, hostId);
 }
 
-/** Returns the account's description of a machine. */
+/** Returns the account's entry for a host, if it has one. */
 export const describeRegistered = async (api: ApiClient, id: string): Promise<model.HsmMachine | undefined> =>
   (await api.call(model, 'ListHsmMachines', {})).Machines.find(({ MachineId }) => MachineId === id);
 
 /**
- * Returns the machine's description once the server has connected. If the time is up or the host has stopped,
- * it rejects with Failure, and removes a machine that is not in use from the account.
+ * Returns the machine's description once the server has connected. Rejects with Failure after a timeout, or
+ * if the host stops. In that case, a host that has never had HSMs is also removed from the account.
  */
 export async function awaitServer(
   api: ApiClient,
@@ -185,7 +192,10 @@ export async function awaitServer(
   }
 }
 
-/** Returns the commands that unlock the machine's HSMs, or else the one that creates a key store there. */
+/**
+ * Returns the commands that unlock the machine's HSMs, or the command that creates a key store if it has no
+ * HSMs.
+ */
 export function nextCommands(
   { Address, Clusters = [] }: model.HsmMachine,
   { profile }: Pick<AddOptions, 'profile'>,
@@ -223,7 +233,7 @@ async function resolveName(host: string): Promise<string> {
   throw new Failure(`${host} is neither an IP address nor a name that resolves.`);
 }
 
-/** Returns the address from which this machine reaches another. Connecting a UDP socket sends nothing. */
+/** Returns the address from which this machine reaches `host`. Connecting a UDP socket sends nothing. */
 async function addressTowards(host: string): Promise<string> {
   const address = await resolveName(host);
   await using socket = createSocket(address.includes(':') ? 'udp6' : 'udp4');

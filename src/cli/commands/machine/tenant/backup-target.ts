@@ -1,4 +1,9 @@
-/** Chooses where an HSM host sends the backups of its clusters. The choice is stored in the data folder. */
+/**
+ * Chooses where an HSM host sends the backups of its clusters. The choice is stored in the data folder.
+ *
+ * A tenant's host normally sends its backups to the server, encrypted to a *recovery key* that only the
+ * tenant has.
+ */
 
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -20,9 +25,9 @@ export type BackupOptions = RecoveryOptions & Pick<AddOptions, 'profile'>;
 /**
  * Returns the backup target for these options, and creates a recovery key if one is needed.
  *
- * A tenant's new host gets a recovery key by default. A host that already has HSMs does not: its owner has
- * already stored the secrets elsewhere, and a key that stayed only on this disk would make the HSMs look
- * backed up.
+ * A tenant's new host gets a recovery key by default. A host that already has HSMs does not, because its
+ * owner has already stored the secrets elsewhere. A new key would probably stay on this disk alone, and the
+ * HSMs would only appear to be backed up.
  *
  * @param newKeyFile The file of the default recovery key. For a restore, it is the key that decrypts the
  * backups.
@@ -41,8 +46,8 @@ export async function chooseBackupTarget(
   }
   const isNew = profile !== undefined && !hasHadHsms && stored.kind === 'none';
   const file = recoveryKey ?? (isNew ? newKeyFile : undefined);
-  // A missing file is normal, because the owner is asked to move it away. The owner would have no copy of a
-  // new key that was created in its place.
+  // Keep the stored target if the key's file is missing, which is normal, because the owner is asked to move
+  // it away. If a new key were created instead, the owner would have no copy of it.
   if (file === undefined || (!existsSync(file) && stored.kind === 'recovery-key')) return stored;
   if (existsSync(file)) return { kind: 'recovery-key', recipient: (await readRecoveryKey(file)).recipient };
   const { recipient } = await createRecoveryKey(file);

@@ -1,4 +1,7 @@
-/** Restores a tenant's HSM host: this machine takes the place of a lost one, with all of its clusters. */
+/**
+ * Restores a tenant's HSM host: this machine takes the place of a lost host, with all of its HSM clusters.
+ * The *secrets* of a cluster are the file with which the tenant can decrypt its backups and log in.
+ */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -38,7 +41,8 @@ const POLL_MS = 500;
 
 /**
  * Opens the backups and asks for confirmation, before anything is changed here or on the server. Returns the
- * steps that follow once the host runs: `giveUp` before the machine is added, and `restore` afterwards.
+ * steps that follow once the host runs: `giveUp` marks the old hosts as lost before this host is registered,
+ * and `restore` restores the HSMs afterwards.
  */
 export async function planMachineRestore(
   options: MachineRestoreOptions,
@@ -62,7 +66,7 @@ export async function planMachineRestore(
     async giveUp(): Promise<void> {
       for (const machine of lost) await markLostConfirmed(api, machine, options);
     },
-    /** `address` is the one at which the server reaches this machine. Returns what to print. */
+    /** Restores the clusters, and returns the text to print. The server reaches this machine at `address`. */
     async restore(address: string): Promise<string> {
       const hsmsOn = isOwnAddress(address) ? undefined : address;
       const given = {
@@ -82,8 +86,9 @@ export async function planMachineRestore(
 }
 
 /**
- * Returns instructions for finishing a restore that needs quorum approval, and rethrows any other error.
- * Pending requests are in the restored HSM's memory, so the host must keep running while they are approved.
+ * Returns instructions for finishing a restore that needs the approval of several HSM administrators, and
+ * rethrows any other error. Pending requests are in the restored HSM's memory, so the host must keep running
+ * while they are approved.
  */
 function awaitingApproval(
   error: unknown,
@@ -100,7 +105,10 @@ function awaitingApproval(
   );
 }
 
-/** Returns this host, if an earlier run has registered it, and the other hosts that had its zones. */
+/**
+ * Returns this host, if an earlier run has registered it, and the other hosts that had its Availability
+ * Zones.
+ */
 async function findMachines(
   api: ApiClient,
   hostId: string | undefined,
@@ -131,7 +139,10 @@ async function findMachines(
   }
 }
 
-/** Throws Failure if a forgotten `--zones` could mark a host as lost that is only switched off. */
+/**
+ * Throws Failure if several hosts are unreachable. Without `--zones`, the restore could otherwise mark a host
+ * as lost that is only switched off.
+ */
 function requireOneLost(replaced: readonly model.HsmMachine[], all: readonly model.HsmMachine[]): void {
   const silent = all.filter(({ Connected, GivenUp }) => !Connected && GivenUp === undefined);
   if (silent.length < 2 || !silent.some((each) => replaced.includes(each))) return;

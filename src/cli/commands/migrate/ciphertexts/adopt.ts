@@ -1,15 +1,16 @@
 /**
- * Adopts one KMS ciphertext blob, so that a ciphertext from the source also decrypts at the destination. The
- * blob is decrypted at the source, and its plaintext is encrypted at the destination under the migrated key
- * and the same encryption context. The server stores the new ciphertext as the replacement for the old one.
+ * Adopts one KMS ciphertext blob, so that a ciphertext from the source of a migration also decrypts at the
+ * destination. The blob is decrypted at the source, and its plaintext is encrypted at the destination under
+ * the migrated key and the same encryption context. The server stores the new ciphertext as the replacement
+ * for the old ciphertext.
  *
  * The blob comes from a file that an attacker may have written, and is decrypted with the migrating user's
- * permissions. So the key is taken only from the source's response and must be a migrated key, and the
- * context is the one with which decryption succeeded. The adopted blob is then readable by the principals
- * that the key policy allowed at the source.
+ * permissions. So the file does not choose the new key: that is the migrated copy of the key in the source's
+ * Decrypt response. The encryption context is the one with which decryption succeeded. The adopted blob is
+ * then readable by the same principals as at the source.
  *
  * Another user may have adopted the blob first, under a key which that user controls. So an existing adoption
- * is accepted only if its key is the one named by the file, or else by the source's response.
+ * is accepted only if its key is the key that the file names, or that the source's response names.
  */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { DecryptCommand, EncryptCommand, type KMSClient, KMSServiceException } from '@aws-sdk/client-kms';
@@ -27,6 +28,7 @@ import { CONTENT_ALGORITHM } from './s3-client.ts';
 const INVALID = 'InvalidCiphertextException';
 const LOGIN_CODES = ['ExpiredTokenException', 'UnrecognizedClientException', 'InvalidClientTokenId'];
 
+/** A decrypted blob. */
 interface Opened {
   readonly keyArn: string;
   readonly context: EncryptionContext;
@@ -43,6 +45,7 @@ export async function adoptBlob(
   job: AdoptJob,
   blob: FoundBlob,
 ): Promise<string | problems.Outcome | undefined> {
+  // The key's ARN, if the file has one.
   const named = blob.keyName?.startsWith('arn:') && blob.keyName.includes(':key/') ? blob.keyName : undefined;
   const adoptedUnder = await findAdoptedKey(job, blob).catch((error: unknown) =>
     problems.notAdopted(refusalOf('destination', error)),
@@ -62,7 +65,8 @@ export async function adoptBlob(
   );
   if (typeof opened === 'string') {
     if (adoptedUnder !== undefined) return problems.notDecrypted(opened);
-    // An application that has already switched writes blobs that only the destination can decrypt.
+    // The source cannot decrypt the blob, so try the destination. An application that has already switched
+    // writes blobs that only the destination can decrypt, and those need no adoption.
     const native = await decrypt(
       'destination',
       regions.map((region) => job.kms(region)),
@@ -124,7 +128,8 @@ async function decrypt(
         codes.add(refusalOf(side, error));
       }
     }
-  // A Region that lacks the key returns AccessDeniedException, so that code reveals little.
+  // Prefer other codes to these two. A wrong encryption context gives the first, and a Region that lacks the
+  // key gives the second.
   const vague = [INVALID, 'AccessDeniedException'];
   return [...codes].find((code) => !vague.includes(code)) ?? vague.find((code) => codes.has(code)) ?? INVALID;
 }

@@ -18,9 +18,9 @@ import * as problems from './problems.ts';
 import { parseClientMetadata, parseInstructionFile } from './s3-client.ts';
 import { hasSopsValue, parseSopsFile } from './sops.ts';
 
-/** The most blobs that are adopted from one file. Each costs a call to the source. */
+/** The maximum number of blobs that are adopted from one file. Each costs a call to the source. */
 const MAX_BLOBS = 100;
-/** This is KMS's limit for a ciphertext. */
+/** KMS's size limit for a ciphertext. */
 const MAX_BLOB_BYTES = 6144;
 const PARALLEL = 16;
 
@@ -29,13 +29,15 @@ const PARALLEL = 16;
  * reject, with Failure, only if the source or the destination cannot be used at all.
  */
 export class Adopter implements Scanner {
-  /** SOPS writes its keys at the end of a file, so a file up to this size is read whole. */
+  /**
+   * How many bytes of a file are read. The limit is high because SOPS writes its keys at the end of a file.
+   */
   readonly limit = 8 * 1024 ** 2;
   readonly #job: AdoptJob;
   readonly #counts = new Map<string, number>();
   /**
-   * Serializes the work on equal blobs, so that a blob is adopted once. Messages with a cached data key share
-   * a blob.
+   * Serializes the work on equal blobs, so that a blob is adopted once. Equal blobs occur when an application
+   * reuses a cached data key.
    */
   readonly #turns = new TaskQueue();
 
@@ -56,7 +58,10 @@ export class Adopter implements Scanner {
     return (await this.#scan(subject, head, metadata)).isAdopted;
   }
 
-  /** Adopts the blobs of all known formats. `isRecognized` is false if there was no blob and no problem. */
+  /**
+   * Adopts the blobs of all known formats in `head`, the first bytes of the file or object `subject`.
+   * `isRecognized` is false if there was no blob and no problem.
+   */
   async #scan(subject: string, head: Uint8Array, metadata: Readonly<Record<string, string>>) {
     const content = Buffer.from(head.buffer, head.byteOffset, head.byteLength);
     const sops = hasSopsValue(content) ? parseSopsFile(content) : [];

@@ -20,7 +20,10 @@ const CONTEXT_AT: ReadonlyMap<string, number> = new Map([
 const IN_BASE64 = /^(?:AYA[A-P]|Ag[RV]4)/;
 const MAX_BASE64_HEADER = 256 * 1024;
 
-/** Returns the keys that KMS has wrapped. Returns none if the content does not begin with a whole header. */
+/**
+ * Returns the keys that KMS has wrapped. The result is empty unless the content begins with a complete
+ * header.
+ */
 export function parseSdkMessage(content: Buffer): readonly FoundBlob[] {
   const message = IN_BASE64.test(content.toString('latin1', 0, 4))
     ? Buffer.from(content.toString('latin1', 0, MAX_BASE64_HEADER), 'base64')

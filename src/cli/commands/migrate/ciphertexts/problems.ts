@@ -1,7 +1,7 @@
 /**
  * The problems that are reported when a KMS ciphertext from the source cannot be adopted, that is, made
- * decryptable at the destination. An `incomplete` problem prevents the cutover. A `listed` one is only a
- * note.
+ * decryptable at the destination. An `incomplete` problem prevents the cutover, the final switch to the
+ * destination. A `listed` problem is only a note.
  */
 import type { Problem } from '../contract.ts';
 

@@ -1,7 +1,7 @@
 /**
  * Finds the wrapped key of an object of the Amazon S3 Encryption Client (its specification, "Content
- * Metadata"). The client stores the same members either in the object's metadata, or as JSON in an
- * instruction file.
+ * Metadata"). The client stores the same fields either in the object's metadata, or as JSON in an instruction
+ * file.
  */
 import { decodeWords } from '../../../../server/platform/api/rest-xml/encoded-words.ts';
 import { asContext, type FoundBlob, readJson, startsWith } from './blob.ts';
@@ -13,7 +13,7 @@ const MAX_INSTRUCTION_BYTES = 64 * 1024;
 type Members = Readonly<Record<string, string>>;
 
 export function parseClientMetadata(metadata: Members): readonly FoundBlob[] {
-  // S3 returns a value that is not ASCII as encoded words.
+  // Decode each value, because S3 returns metadata that is not ASCII as RFC 2047 encoded words.
   return blobsOf(metadata, (value) => Buffer.from(decodeWords(value), 'latin1').toString());
 }
 

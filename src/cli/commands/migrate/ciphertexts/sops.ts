@@ -13,7 +13,10 @@ import { asContext, type FoundBlob, readJson } from './blob.ts';
 const MAX_YAML_BLOCK = 256 * 1024;
 const MAX_YAML_BLOCKS = 1000;
 
-/** Whether the content has a value that SOPS has encrypted. Every SOPS file has at least its MAC. */
+/**
+ * Whether the content has a value that SOPS has encrypted. Every SOPS file has at least one such value, its
+ * MAC.
+ */
 export const hasSopsValue = (content: Buffer): boolean => content.includes('ENC[AES256_GCM,data:');
 
 /** Returns the keys that KMS has wrapped, or undefined if the content has no metadata of SOPS. */
@@ -38,7 +41,7 @@ function yamlBlocks(lines: readonly string[]): readonly unknown[] {
     } else if (line.startsWith(' ') || line.trim() === '') block?.push(line);
     else block = undefined;
   }
-  // All documents of a file have the same block.
+  // Parse each distinct block once. All documents in a file normally have the same block.
   const texts = new Set(blocks.map((each) => each.join('\n').trimEnd()));
   return [...texts].slice(0, MAX_YAML_BLOCKS).map((text) => {
     if (text.length > MAX_YAML_BLOCK) return undefined;

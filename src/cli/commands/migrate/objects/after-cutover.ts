@@ -18,9 +18,9 @@ import { Scanning } from './scanning.ts';
 const BATCH_KEYS = 100;
 
 /**
- * Reports the object keys that were written at the source after their last copy, and retries the ciphertext
- * adoptions that failed in earlier runs. If the job has `details`, also compares both buckets, including
- * those details. Rejects as `copyBucket` does.
+ * Reports the objects that were written at the source after their last copy. It also retries any ciphertexts
+ * that earlier runs could not adopt (make decryptable at the destination). If the job has `details`, it
+ * compares both buckets too, including tags, locks and ACLs. Rejects only if the whole run must stop.
  */
 export function checkAfterCutover(given: CopyJob, onPair: OnPair | undefined): Promise<void> {
   const job = { ...given, isCutOver: true };
@@ -61,14 +61,17 @@ async function findLateWrites(job: OpenJob): Promise<void> {
 }
 
 /**
- * Whether the source has a version that is newer than the last one copied, which `mark` names. Delete markers
- * do not count, because the source's lifecycle rules keep adding them.
+ * Whether the source has a version that is newer than the last version that was copied. `mark` is the
+ * destination's record of that version. Delete markers do not count, because the source's lifecycle rules
+ * keep adding them.
  */
 function hasLateWrite({ versions }: KeyHistory, mark: CopyMark | undefined): boolean {
   const objects = versions.filter((version) => !isMarker(version));
   if (mark === undefined) return objects.length > 0;
   const marked = objects.findIndex((version) => nameOf(version) === mark.SourceVersionId);
   if (marked >= 0) return marked > 0;
+  // Without versioning, every version has the ID `null`, so an overwrite leaves no trace of the copied
+  // version.
   const wasNull = mark.SourceVersionId.startsWith(`${NULL_VERSION}:`);
   const isOverwritten = wasNull && versions.length === 1 && objects[0]?.id === NULL_VERSION;
   return isOverwritten || objects.some(({ date }) => date > mark.SourceDate);

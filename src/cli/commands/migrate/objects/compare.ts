@@ -1,5 +1,7 @@
 /**
  * Compares the source and destination buckets after a copy, and reports the differences. Nothing is written.
+ *
+ * In this file, a *key* is an object key. In names, `there` means the source, and `here` the destination.
  */
 import type { CopyJob } from '../contract.ts';
 import { type OpenJob, withConnections } from './connection.ts';
@@ -10,12 +12,12 @@ import { mayMisorder } from './listing.ts';
 import { isMarker, nameOf } from './page.ts';
 import type { KeyPlan } from './plan.ts';
 
-/** Receives a version's id at the source, and that of its copy. */
+/** Receives a version's ID at the source, and the ID of its copy. */
 export type OnPair = (key: string, sourceVersion: string, version: string) => void;
 
 /**
- * Reports each key whose versions, sizes or delete markers differ between the two listings. Rejects as
- * `copyBucket` does.
+ * Reports each key whose versions, sizes or delete markers differ between the two listings. Rejects only if
+ * the whole run must stop.
  */
 export const compareBucket = (job: CopyJob, onPair?: OnPair): Promise<void> =>
   withConnections(job, (open) => forEachKey(open, (plan) => compareKey(open, plan, onPair)));
@@ -32,7 +34,8 @@ export function pairsOf({ there, copies }: KeyPlan) {
 /** Reports the differences of one key. */
 export async function compareKey(job: OpenJob, plan: KeyPlan, onPair: OnPair = () => {}): Promise<void> {
   const { key, there, pending, obsolete } = plan;
-  // The advice for a mirror, such as to delete versions here, would destroy data in a bucket that is in use.
+  // Once applications use the bucket, report a neutral cause. The usual advice, such as to delete the
+  // destination's versions, would destroy their data.
   const report = (cause: Cause) => reportCause(job, job.isCutOver ? 'differs-after-cutover' : cause, key);
   const pairs = pairsOf(plan);
   for (const { version, copy } of pairs) onPair(key, version.id, copy.id);

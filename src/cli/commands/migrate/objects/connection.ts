@@ -1,7 +1,7 @@
 /**
  * A small S3 client for copying objects between the source and the destination. The AWS SDK is not used: its
- * overhead per request exceeds the time to copy a 4 KiB object, and it separates versions from delete
- * markers, which loses their order.
+ * overhead per request exceeds the time to copy a 4 KiB object, and its listings separate versions from
+ * delete markers, which loses their order.
  *
  * The source may be hostile. So no redirect is followed, each buffered reply has a size limit, and a silent
  * connection times out.
@@ -18,10 +18,13 @@ import { isTransient, RequestError, type Side } from './errors.ts';
 
 const IDLE_MS = 120_000;
 const MAX_ERROR_BYTES = 64 * 1024;
-/** A page of 1,000 versions whose keys are 1,024 encoded bytes each takes under 4 MiB. */
+/**
+ * The size limit for a buffered reply. A listing of 1,000 versions, with keys of 1,024 encoded bytes, takes
+ * under 4 MiB.
+ */
 const MAX_DOCUMENT_BYTES = 8 * 1024 ** 2;
 
-/** Each character of a value is one byte, as in the headers that Node receives. */
+/** HTTP headers. Each character of a value stands for one byte, as in the headers that Node receives. */
 export type Headers = Readonly<Record<string, string>>;
 
 export interface ReadRequest {
@@ -98,7 +101,8 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
   /** Returns the error for a connection that failed. */
   lost(error: unknown): RequestError {
     const message = `(${this.#url.origin}: ${messageOf(error)})`;
-    // A Unix socket belongs to a child process, which is not restarted, so its errors are never an outage.
+    // Omit the cause for a Unix socket, so that the error is not retried as an outage. The socket belongs to
+    // a child process, which is not restarted.
     const cause = this.#endpoint.socketPath === undefined ? error : undefined;
     return new RequestError(this.side, 0, 'ConnectionFailed', message, cause);
   }
@@ -129,9 +133,9 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
     );
     return new Promise((resolve, reject) => {
       const { socketPath } = this.#endpoint;
-      // Once Node knows the length of the body, it decodes Content-Disposition as UTF-8, and sends the low
-      // byte of each character. That corrupts the value, and turns U+010D and U+010A into a line break. So
-      // Content-Length is the last header, and the body is never passed to `end`, which sets the length too.
+      // Send Content-Length as the last header, and never pass the body to `end`, which sets the length too.
+      // Once Node knows the length, it decodes Content-Disposition as UTF-8, and sends the low byte of each
+      // character. That corrupts the value, and turns U+010D and U+010A into a line break.
       const ordered = Object.entries(headers).sort(([a], [b]) => Number(isLength(a)) - Number(isLength(b)));
       const options = { method, path, headers: Object.fromEntries(ordered), socketPath };
       const call = startRequest(this.#url, this.#agent, options);
@@ -142,7 +146,8 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
         reject(this.lost('the reply switches to another protocol'));
       });
       call.on('response', (reply) => {
-        // A server that refuses a request early may never read the rest of the body.
+        // End an unfinished request, because a server that refuses it early may never read the rest of the
+        // body.
         reply.on('close', () => call.writableFinished || call.destroy());
         resolve(reply);
       });
@@ -158,7 +163,10 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
 
 const isLength = (name: string): boolean => name.toLowerCase() === 'content-length';
 
-/** These headers can have bytes outside ASCII, which aws4 would sign in another encoding than Node sends. */
+/**
+ * The headers that are left unsigned. They can have bytes outside ASCII, which aws4 would sign in a different
+ * encoding than Node sends.
+ */
 const UNSIGNED_HEADERS = {
   'cache-control': true,
   'content-disposition': true,

@@ -1,6 +1,9 @@
 /**
  * Mirrors the versions and delete markers of a bucket from the source to the destination. Several object keys
  * are copied in parallel, and the versions of each key are copied oldest first.
+ *
+ * In a key's plan, `there` lists its versions at the source, and `here` those at the destination. The
+ * destination keeps a *copy mark* for each object key, which records the newest version that was copied.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { FairQueue } from '../../../../base/scheduling/fair-queue.ts';
@@ -34,17 +37,20 @@ export interface UploadSizes {
 }
 
 /**
- * A single PUT preserves the ETag of a version that was written with a single PUT, so it is used up to S3's
- * limit.
+ * The default sizes. A single PUT is used up to S3's limit, because that preserves the ETag of a version that
+ * was written with a single PUT.
  */
 const UPLOAD_SIZES: UploadSizes = { maxPutBytes: 5 * 1024 ** 3, partBytes: 128 * 1024 ** 2 };
-/** Limits memory use, because the ciphertext scanner may need the whole content of each version. */
+/**
+ * How many large versions are copied at once. This limits memory use, because the scan for KMS ciphertexts
+ * may need the whole content of each version.
+ */
 const PARALLEL_LARGE_VERSIONS = 8;
 
 /**
- * Deletes the copies of deleted versions, copies the missing versions, and returns the totals. If a version
- * fails, it is reported, and the later versions of its key wait for another run. Rejects only if the whole
- * run must stop: with Failure, or with the reason of the job's signal.
+ * Deletes the copies of versions that the source has deleted, copies the missing versions, and returns the
+ * totals. If a version fails, it is reported, and the later versions of its key wait for another run. Rejects
+ * only if the whole run must stop: with Failure, or with the reason of the job's signal.
  */
 export const copyBucket = (
   job: CopyJob,
@@ -57,10 +63,14 @@ export const copyBucket = (
     return { ...(copy?.totals ?? emptyTotals()), deleted: deletions.count };
   });
 
+/** What a BucketCopy sets up once for its bucket. */
 interface Setting {
   readonly sizes: UploadSizes;
+  /** Reads tags and locks at the source. */
   readonly details: VersionDetails;
+  /** Updates the tags and locks of earlier copies. */
   readonly review: DetailComparison;
+  /** Looks for KMS ciphertexts in the content. */
   readonly scanning: Scanning | undefined;
   /** Whether the destination's bucket has versioning enabled. */
   readonly keepsVersions: boolean;
@@ -188,8 +198,8 @@ export class BucketCopy {
 
   async #describe(address: VersionAddress, reply: IncomingHttpHeaders): Promise<Headers> {
     const { details } = this.#setting;
-    // A new version with the same content has superseded the listed `null` version, and its details may
-    // differ.
+    // Refuse the version if another has replaced the listed `null` version. The ETag can be the same,
+    // although the tags or locks differ.
     if (address.query.versionId === undefined && (reply['x-amz-version-id'] ?? NULL_VERSION) !== NULL_VERSION)
       throw new Obstacle('changed-at-source');
     const headers = objectHeadersOf(this.#job, reply);
@@ -202,8 +212,8 @@ export class BucketCopy {
 }
 
 /**
- * Whether a write was refused because the server's record of the key's newest copy (the copy mark) has moved.
- * Either another run has copied a version, or the response to an earlier write was lost.
+ * Whether a write was refused because the copy mark has changed. Either another run has copied a version, or
+ * the response to an earlier write was lost.
  */
 export const isSuperseded = (error: unknown): boolean =>
   error instanceof RequestError && error.side === 'destination' && error.code === 'SourceVersionExists';

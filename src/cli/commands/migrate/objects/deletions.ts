@@ -15,8 +15,8 @@ import type { KeyPlan } from './plan.ts';
 import { write } from './upload.ts';
 
 /**
- * An id that no version has. Deleting it changes only the copy mark, the server's record of a key's newest
- * copy.
+ * A version ID that never exists. Deleting it only updates the *copy mark*, the destination's record of the
+ * newest version that was copied for an object key.
  */
 const NO_VERSION = '0'.repeat(32);
 
@@ -32,7 +32,10 @@ export class Deletions {
     this.#allowed = job.maxDeletions ?? 0;
   }
 
-  /** Deletes the obsolete copies of a key. Rejects with Obstacle or RequestError if one must stay. */
+  /**
+   * Deletes the obsolete copies of an object. Rejects with Obstacle or RequestError if a copy cannot be
+   * deleted.
+   */
   async deleteObsolete(plan: KeyPlan): Promise<void> {
     for (const copy of plan.obsolete) {
       if (this.#allowed-- <= 0) throw new Obstacle('deletion-waits');
@@ -53,7 +56,7 @@ export class Deletions {
 
 /**
  * Moves the copy mark of a key to its newest remaining copy. Rejects if the key's copies are from another
- * source, or if the bucket is cut over.
+ * source, or if applications already use the bucket.
  */
 export const rewindMark = (job: OpenJob, key: string): Promise<unknown> =>
   deleteCopy(job, key, { id: NO_VERSION, sourceName: NO_VERSION, date: 0 });
@@ -100,8 +103,8 @@ async function isMissing({ origin }: OpenJob, address: Omit<ReadRequest, 'method
 }
 
 /**
- * Returns the headers of a key's `null` version. Retries without `versionId`, which unversioned stores
- * reject.
+ * Returns the headers of a key's `null` version. If the store rejects `versionId`, as unversioned stores do,
+ * it retries without it.
  */
 const headNullVersion = ({ origin }: OpenJob, key: string) =>
   head(origin, { key, query: { versionId: NULL_VERSION } }).catch((error: unknown) => {

@@ -29,7 +29,8 @@ import { type Cause, isDeleted, RequestError, reportCause, throwIfFatal } from '
 import type { KeyPlan } from './plan.ts';
 
 /**
- * The size limit for a chunked response. A store may send a whole listing instead of a bucket's subresource.
+ * The size limit for a chunked response. A store may send a whole listing instead of the requested
+ * subresource, such as `?acl`.
  */
 const MAX_CHUNKED_BYTES = 4 * 1024 ** 2;
 
@@ -87,8 +88,8 @@ export class DetailComparison {
     const { isHeld, retention } = await details.readLock(original, await head(origin, original));
     const ours = lockOf(await head(destination, copy));
     if (isHeld && !ours.isHeld) await this.#put(copy, 'legal-hold', 'LegalHold', { Status: 'ON' });
-    // The legal hold stays, because nothing records whether it was copied or a user placed it at the
-    // destination.
+    // Report the legal hold, but keep it. Nothing records whether it was copied, or whether a user placed it
+    // at the destination.
     if (!isHeld && ours.isHeld) reportCause(this.#job, 'held-here', copy.key);
     const until = Math.max(retention?.until ?? 0, ours.retention?.until ?? 0);
     if (until > (retention?.until ?? 0)) reportCause(this.#job, 'locked-longer', copy.key);
@@ -103,8 +104,8 @@ export class DetailComparison {
 
   async #put({ key, query }: VersionAddress, subresource: string, root: string, content: XmlElement) {
     if (this.#job.isCutOver) return reportCause(this.#job, 'differs-after-cutover', key);
-    // The PUT below cannot name its source. This request fails first unless the key still mirrors that
-    // source.
+    // Check first that the object is still a mirror of this source. `rewindMark` fails otherwise, whereas the
+    // PUT below cannot make that check.
     await rewindMark(this.#job, key);
     const body = Buffer.from(writeXml(root, content));
     const headers = { 'content-md5': hash('md5', body, 'base64'), 'content-type': 'application/xml' };
@@ -159,7 +160,8 @@ async function readDocument(
   const body = await connection
     .retry(async () => {
       const reply = await connection.send(request);
-      // A store that does not support the subresource sends the object or a listing instead.
+      // Discard a large reply. A store that does not support the subresource sends the object or a listing
+      // instead.
       const isOther = Number(reply.headers['content-length']) > MAX_DETAIL_BYTES;
       return isOther ? void reply.destroy() : connection.read(reply, MAX_CHUNKED_BYTES);
     })

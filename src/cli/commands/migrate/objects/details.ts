@@ -25,9 +25,9 @@ export interface VersionLock {
 export type VersionAddress = Required<Omit<ReadRequest, 'method'>>;
 
 /**
- * Returns the request fields that select a version. The current `null` version is read without a version id,
- * because stores without versioning reject one. If-Match ensures that it is still the version that was
- * listed.
+ * Returns the request fields that select a version. If the current version has the ID `null`, the request
+ * omits the ID, because stores without versioning reject version IDs. If-Match ensures that it is still the
+ * version that was listed.
  */
 export function addressOf(key: string, { id, etag }: ListedVersion, isCurrent: boolean): VersionAddress {
   const query = id === NULL_VERSION && isCurrent ? {} : { versionId: id };
@@ -124,7 +124,7 @@ export class VersionDetails {
     try {
       const request = { method: 'GET', key, query: { ...query, [subresource]: '' } } as const;
       const reply = await source.retry(() => source.send(request));
-      // A store that does not support the subresource sends the object instead.
+      // Ignore the body, which may be the whole object if the store does not support the subresource.
       await source.read(reply, MAX_DETAIL_BYTES).catch(() => undefined);
     } catch (error) {
       if (!meansAbsent(error)) throw error;

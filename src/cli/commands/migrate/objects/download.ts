@@ -14,6 +14,7 @@ export class Download {
   readonly #source: Source;
   readonly #reply: IncomingMessage;
   readonly #chunks: AsyncIterator<Buffer>;
+  /** The bytes that `peek` has read, and that `chunks` has not yielded yet. */
   #start: Buffer = Buffer.alloc(0);
   #received = 0;
 
@@ -43,7 +44,10 @@ export class Download {
     return this.#reply.headers;
   }
 
-  /** Returns the first `length` bytes, or all if there are fewer. `chunks` yields them again. */
+  /**
+   * Returns the first `length` bytes, or the whole content if it is shorter. `chunks` still yields these
+   * bytes.
+   */
   async peek(length: number): Promise<Buffer> {
     const chunks = [this.#start];
     while (this.#received < length || length >= this.size) {

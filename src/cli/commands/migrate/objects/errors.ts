@@ -9,7 +9,7 @@ import type { CopyJob, Problem } from '../contract.ts';
 
 export type Side = 'source' | 'destination';
 
-/** A request that one side refused, or did not answer properly. It concerns one key or one bucket. */
+/** A request that one side refused, or did not answer properly. It concerns one object key or one bucket. */
 export class RequestError extends Error {
   override readonly name = 'RequestError';
   readonly side: Side;
@@ -25,7 +25,7 @@ export class RequestError extends Error {
   }
 }
 
-/** The reason why a key or bucket is not copied, although no request failed. */
+/** The reason why an object or bucket is not copied, although no request failed. */
 export class Obstacle extends Error {
   override readonly name = 'Obstacle';
   override readonly cause: Cause;
@@ -42,6 +42,7 @@ const UNTIL_DELETED = 'They are listed until you delete those versions at the so
 
 const LEAVE_OUT = 'To continue without such a bucket, add --except arn:aws:s3:::BUCKET.';
 
+/** The advice for each cause that leaves the migration incomplete. */
 const incomplete = {
   archived:
     'These objects have archived versions, and their newer versions wait. Restore those with aws s3api restore-object, ' +
@@ -84,6 +85,7 @@ const incomplete = {
   'refused-here': `Lockholm refuses access to these objects. Check your permissions, the bucket policy and the key policy. ${AGAIN}`,
 };
 
+/** The advice for each cause that is only a note. */
 const listed = {
   'archived-skipped':
     'These objects have archived noncurrent versions that you chose to skip. Those exist only at the source.',
@@ -116,8 +118,8 @@ export function reportCause(job: CopyJob, cause: Cause, key: string, command?: s
 }
 
 /**
- * Reports an error as a problem of an object key, or of the bucket. Throws if no other key could succeed
- * either.
+ * Reports an error as a problem of an object key, or of the bucket. Throws if the error would affect all
+ * other objects too.
  */
 export function reportError(job: CopyJob, error: unknown, key?: string): void {
   job.signal.throwIfAborted();

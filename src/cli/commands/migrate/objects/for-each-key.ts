@@ -14,7 +14,7 @@ const PARALLEL_KEYS = 32;
 export const forEachKey = (job: OpenJob, work: (plan: KeyPlan) => Promise<void>): Promise<void> =>
   forEachPlan(job, planKeys(job), work);
 
-/** Like `forEachKey`, for the plans of another planner. */
+/** Like `forEachKey`, but takes the plans from the caller. */
 export async function forEachPlan<Plan extends { readonly key: string }>(
   job: OpenJob,
   plans: AsyncGenerator<Plan>,

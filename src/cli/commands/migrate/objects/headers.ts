@@ -38,8 +38,8 @@ const STORAGE_CLASSES = [
 ];
 
 /**
- * Returns the headers that identify the source version of a write. `after` names the copy that must still be
- * the key's newest for the server to accept the write.
+ * Returns the headers that identify the source version of a write. `after` names the previous copy. The
+ * server accepts the write only if that copy is still the object's newest version.
  */
 export const sourceHeadersOf = (
   job: CopyJob,
@@ -69,9 +69,9 @@ export function objectHeadersOf(job: CopyJob, reply: IncomingHttpHeaders): Heade
  * Returns the headers that make the destination return the same user metadata as the source did.
  *
  * The destination decodes encoded words (RFC 2047) when it stores a value, and encodes non-ASCII bytes when
- * it returns one. If that round trip would change a value, the value is wrapped in one more encoded word, so
- * that it is stored literally. Metadata over S3's size limit must have been encoded by the source, and is
- * stored decoded.
+ * it returns the value. If that round trip would change a value, the value is wrapped in one more encoded
+ * word, so that it is stored literally. Metadata over S3's size limit must have been encoded by the source,
+ * and is stored decoded.
  */
 function metadataHeadersOf(reply: IncomingHttpHeaders): Headers {
   const entries = Object.entries(metadataOf(reply));
@@ -131,8 +131,8 @@ export function checksumOf(reply: IncomingHttpHeaders) {
   const algorithm = algorithms.find((name) => reply[`x-amz-checksum-${name}`] !== undefined);
   if (algorithm === undefined || type !== 'FULL_OBJECT') return undefined;
   const value = String(reply[`x-amz-checksum-${algorithm}`]);
-  // MinIO gives the copy of a multipart object a plain ETag, but keeps its checksum, which ends in
-  // `-<parts>`.
+  // Ignore a checksum that ends in `-<parts>`. MinIO keeps such a checksum on the copy of a multipart object,
+  // although it gives the copy a plain ETag.
   return value.includes('-') ? undefined : { algorithm, value };
 }
 
@@ -144,7 +144,8 @@ export function checksumOf(reply: IncomingHttpHeaders) {
 export function digestHeaderOf(reply: IncomingHttpHeaders): Headers | undefined {
   const checksum = checksumOf(reply);
   if (checksum !== undefined) return { [`x-amz-checksum-${checksum.algorithm}`]: checksum.value };
-  // Under a KMS key, an ETag looks like an MD5 but is not one.
+  // Use the ETag only if no KMS key is involved. Under a KMS key, an ETag looks like an MD5 digest but is not
+  // one.
   const md5 = (reply[SSE] ?? 'AES256') === 'AES256' && /^"?([0-9a-f]{32})"?$/.exec(reply.etag ?? '')?.[1];
   return md5 ? { 'content-md5': Buffer.from(md5, 'hex').toString('base64') } : undefined;
 }

@@ -43,7 +43,10 @@ const listThere = (job: OpenJob, prefix: string, pageSize: number) =>
 /** Yields each key of the source, with its versions in the order of the listing. */
 export const listSource = (job: OpenJob): AsyncGenerator<KeyHistory> => listThere(job, job.prefix, PAGE_SIZE);
 
-/** Whether the source may list delete markers apart from versions. AWS and Lockholm do not. */
+/**
+ * Whether the source may list delete markers apart from versions. AWS and Lockholm never do, but other stores
+ * may.
+ */
 export const mayMisorder = (job: OpenJob): boolean => !job.isSourceLockholm && job.from.url !== undefined;
 
 /** Yields each key of the destination. A bucket that does not exist yet counts as empty. */
@@ -79,8 +82,8 @@ export async function listPair(job: OpenJob, key: string): Promise<KeyPair> {
 
 /**
  * Returns the pair with the source's versions in their true order. AWS and Lockholm list a key's versions and
- * delete markers together, but other stores may list all of one kind first. If the dates leave a doubt, the
- * key is listed again with one entry on each page.
+ * delete markers together, but other stores may list all of one kind first. If the dates do not determine the
+ * order, the key is listed again with one entry per page, which reveals it.
  */
 async function inTrueOrder(job: OpenJob, pair: KeyPair): Promise<KeyPair> {
   const { key, there } = pair;
@@ -111,7 +114,8 @@ const compareKeys = (a: string, b: string): number =>
 async function* listKeys(listing: Listing): AsyncGenerator<KeyHistory> {
   let current: KeyHistory | undefined;
   for await (const { entries } of listPages(listing)) {
-    // The sort is stable. It joins each key's versions and delete markers, if the store separates them.
+    // Sort by key, to bring each key's versions and delete markers together if the store separates them. The
+    // sort is stable, so it keeps their order.
     for (const [key, version] of entries.toSorted(([a], [b]) => compareKeys(a, b))) {
       if (current?.key !== key) {
         if (!key.startsWith(listing.prefix) || (current && compareKeys(key, current.key) < 0))
@@ -152,5 +156,6 @@ async function fetchPage(listing: Listing, position: S3Query): Promise<VersionPa
       if (!(error instanceof RequestError && error.status === 501)) throw error;
     }
   }
+  // The store does not implement ListObjectVersions, so use ListObjectsV2.
   return parseVersionPage(await get({ 'list-type': '2' }), 'ListBucketResult');
 }

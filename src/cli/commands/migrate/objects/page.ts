@@ -3,6 +3,7 @@ import { parseLongXml, type XmlNode } from '../../../../server/platform/api/rest
 import type { S3Query } from '../../../../server/platform/bucket/s3-wire.ts';
 import { Obstacle } from './errors.ts';
 
+/** The ID of a version that was written without versioning. */
 export const NULL_VERSION = 'null';
 
 /** A version or a delete marker. */
@@ -19,7 +20,10 @@ export interface ListedVersion {
   readonly sourceName: string | undefined;
   /** The position of such a copy among the copies of its key, starting at 1. */
   readonly position: number | undefined;
-  /** The sources that have stored the content, in the format of the request header. */
+  /**
+   * The earlier servers or services that have stored the content, in the format of the header that passes
+   * them on.
+   */
   readonly exposures: string | undefined;
 }
 
@@ -31,8 +35,9 @@ export interface VersionPage {
 }
 
 /**
- * Returns the permanent name of a source version, which the server stores with the copy. The id `null` is
- * reused, so its name also has the ETag and the date.
+ * Returns the permanent name of a source version, which the server stores with the copy. The name is normally
+ * the version ID. Every overwrite reuses the ID `null`, so the name of such a version also has its ETag and
+ * date.
  */
 export const nameOf = ({ id, etag = '', date }: ListedVersion): string =>
   id === NULL_VERSION ? `${id}:${etag.replaceAll('"', '')}:${date}` : id;
@@ -50,7 +55,8 @@ export async function parseVersionPage(
 ): Promise<VersionPage> {
   try {
     const page = await parseLongXml(body, root);
-    // Some stores ignore `encoding-type`. AWS encodes a space as `+`.
+    // Decode only if the reply says that it is encoded, because some stores ignore `encoding-type`. AWS
+    // encodes a space as `+`.
     const isEncoded = page.one('EncodingType')?.token === 'url';
     const decode = (text: string) => (isEncoded ? decodeURIComponent(text.replaceAll('+', ' ')) : text);
     const entries = page.children
@@ -89,7 +95,10 @@ function versionOf(entry: XmlNode): ListedVersion {
   };
 }
 
-/** Checks a text's length and returns a copy. A slice would make V8 keep the whole page in memory. */
+/**
+ * Checks a text's length and returns a copy. The original is a slice of the page, so keeping it would make V8
+ * keep the whole page in memory.
+ */
 function checkText(text: string): string {
   const bytes = Buffer.from(text);
   if (bytes.length === 0 || bytes.length > MAX_TEXT) throw new Error('invalid length');

@@ -2,11 +2,11 @@
  * Decides which versions of an object key must be copied or deleted, so that the destination matches the
  * source.
  *
- * The destination lists each copy with the name of its original, so the two listings show the difference. The
- * server also keeps a copy mark for each key, which records the source and the newest copied version. The
- * mark is read only if the listings differ. Each write names the copy that it follows, and the server rejects
- * the write unless that copy is still the newest version. A stale plan therefore causes a rejected request,
- * never a duplicate.
+ * The destination lists each copy with the name of its original, so the two listings (`there` for the source,
+ * `here` for the destination) show the difference. The server also keeps a copy mark for each key, which
+ * records the source and the newest copied version. The mark is read only if the listings differ. Each write
+ * names the copy that it follows, and the server rejects the write unless that copy is still the newest
+ * version. A stale plan therefore causes a rejected request, never a duplicate.
  */
 import type { CopyMark } from '../../../../base/aws/shapes/lockholm.ts';
 import { ApiFailure } from '../../../client/api-client.ts';
@@ -14,7 +14,7 @@ import type { OpenJob } from './connection.ts';
 import { type KeyPair, listPair, listPairs } from './listing.ts';
 import { type ListedVersion, NULL_VERSION, nameOf } from './page.ts';
 
-/** This is the limit of ListCopyMarks. */
+/** The maximum number of keys in one call of ListCopyMarks. */
 const BATCH_KEYS = 100;
 const BATCH_VERSIONS = 10_000;
 
@@ -26,15 +26,18 @@ export interface KeyPlan extends KeyPair {
   readonly obsolete: readonly ListedVersion[];
   /** The versions to copy once the obsolete copies are deleted, oldest first. */
   readonly pending: readonly ListedVersion[];
-  /** The name of the version that the first pending one follows. */
+  /** The source name of the copy that the first pending version follows. */
   readonly after: string | undefined;
-  /** Whether the marked copy was deleted here, so that the mark must be rewound before the next copy. */
+  /**
+   * Whether the version in the copy mark was deleted at the destination. The mark must then be moved back
+   * before the next copy.
+   */
   readonly needsRewind: boolean;
   /**
    * Whether the destination has a version that is not a copy from this source. If so, the key is not copied.
    */
   readonly isChangedHere: boolean;
-  /** Whether the destination lacks a version that is older than one that was copied. */
+  /** Whether the destination lacks a version that is older than a version that was copied. */
   readonly isOutOfOrder: boolean;
   /** Whether the source has an archived version that is left out because of `skipsArchived`. */
   readonly hasSkipped: boolean;
@@ -45,6 +48,7 @@ export async function* planKeys(job: OpenJob): AsyncGenerator<KeyPlan> {
   let batch: KeyPair[] = [];
   let versions = 0;
   for await (const pair of listPairs(job)) {
+    // Plan without the copy mark first, and read the mark only if there is something to do.
     const plan = planKey(job, pair, { Source: job.source, IsIntact: true });
     if (plan.pending.length === 0 && plan.obsolete.length === 0) {
       yield plan;

@@ -3,8 +3,9 @@
  * decryptable at the destination).
  *
  * A version is scanned before its copy commits, because later runs do not download it again. If the adoption
- * fails, the version is still copied, but an `open` migration record is written first. Later runs scan the
- * copy of each version that has an open record, and stay incomplete until its ciphertexts are adopted.
+ * fails, the version is still copied, but the destination first gets an `open` record for that version. Later
+ * runs scan the copy of each version that has an open record, and report the migration as incomplete until
+ * its ciphertexts are adopted.
  */
 import { hash } from 'node:crypto';
 import { ApiFailure } from '../../../client/api-client.ts';
@@ -16,7 +17,8 @@ import { metadataOf } from './headers.ts';
 import type { KeyPair } from './listing.ts';
 
 /**
- * The number of bytes to scan if an object is too large to be scanned whole. Only a header can then be found.
+ * The number of bytes to scan if an object is too large to be scanned whole. Only a ciphertext in the
+ * object's header can then be found.
  */
 const START_BYTES = 256 * 1024;
 const OPEN = 'open';
@@ -26,9 +28,11 @@ export class Scanning {
   readonly #job: OpenJob;
   readonly #scanner: Scanner;
   /**
-   * The `Source` of this bucket's records. It is unique to the bucket, so that they can be listed separately.
+   * The value of the field `Source` in this bucket's records. It is unique to the bucket, so that its records
+   * can be listed separately.
    */
   readonly #recordSource: string;
+  /** The names of the open records. */
   readonly #open = new Set<string>();
 
   private constructor(job: OpenJob, scanner: Scanner) {

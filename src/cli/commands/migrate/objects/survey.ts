@@ -22,7 +22,7 @@ export interface Survey {
   readonly all: Totals;
   /** The totals of what `copyBucket` would copy. */
   readonly toCopy: Totals;
-  /** Whether `skipsArchived` would leave out a version of `toCopy`. */
+  /** Whether `toCopy` includes an archived noncurrent version, which the user may choose to skip. */
   readonly canSkip: boolean;
   /** The number of copies that the destination has, including delete markers. */
   readonly copies: number;
@@ -31,8 +31,8 @@ export interface Survey {
 }
 
 /**
- * Counts what `copyBucket` would do, and reports and rejects in the same way. The destination bucket need not
- * exist.
+ * Counts what `copyBucket` would do. Errors are reported as problems, unless the whole run must stop. The
+ * destination bucket need not exist.
  */
 export const surveyBucket = (job: CopyJob): Promise<Survey> =>
   withConnections(job, async (open) => {

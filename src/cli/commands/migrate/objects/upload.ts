@@ -22,13 +22,17 @@ export const SMALL_BYTES = 256 * 1024;
 
 /** Sends a request once, and returns the headers and body of its reply. */
 export async function write({ destination, onPause }: OpenJob, request: WriteRequest) {
+  // Mark the write as bulk, so that the server can pause it while its backup catches up.
   const isBulk = request.method === 'PUT' && onPause !== undefined;
   const headers = { ...request.headers, ...(isBulk && { [BULK_HEADER]: 'true' }) };
   const reply = await destination.send({ ...request, headers });
   return { headers: reply.headers, body: await destination.read(reply, MAX_REPLY_BYTES) };
 }
 
-/** Returns the body and its headers for a download. `digest` is the header with the source's own digest. */
+/**
+ * Returns the body and headers of the request that uploads a download. `digest` is the header with the
+ * source's own digest of the content.
+ */
 export async function payloadOf(download: Download, digest: Headers | undefined) {
   if (digest === undefined) return withTrailer(download, 'crc32');
   const { size } = download;
@@ -80,7 +84,8 @@ export interface MultipartCopy {
 /** Copies a version in parts, and returns the headers of the last reply. A failed upload is aborted. */
 export async function uploadInParts(job: OpenJob, copy: MultipartCopy): Promise<IncomingHttpHeaders> {
   const { key } = copy.address;
-  // Only CRCs of parts can be combined into a full-object checksum.
+  // Use the source's checksum only if it is a CRC, because only the CRCs of parts can be combined into a
+  // full-object checksum.
   const known = checksumOf(copy.reply);
   const checksum = known?.algorithm.startsWith('crc') ? known : undefined;
   const algorithm = checksum?.algorithm ?? 'crc32';

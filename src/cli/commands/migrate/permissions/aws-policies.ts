@@ -19,14 +19,17 @@ export interface AwsPolicies {
   readonly copies: ReadonlyMap<string, string>;
   /** The documents of the policies that are built into the destination, by their ARN there. */
   readonly builtIn: ReadonlyMap<string, PolicyJson>;
-  /** A blocking decision for each built-in policy that may allow more than the source's version. */
+  /**
+   * For each built-in policy that may allow more than the source's version, a question that the user must
+   * accept before the run continues.
+   */
   readonly stops: readonly Decision[];
 }
 
 /**
- * Reads the AWS managed policies that the chosen identities use, and adds an item to `source` for each that
- * must be copied. A policy is copied if the destination lacks it, or if the destination's version would lose
- * a restriction: a Deny, or the limit of a permissions boundary.
+ * Reads the AWS managed policies that the chosen identities use, and adds each policy that must be copied to
+ * the inventory `source`. A policy is copied if the destination lacks it, or if the destination's version
+ * would lose a restriction: a Deny, or the limit of a permissions boundary.
  */
 export async function addAwsPolicies(
   { from, to }: { from: Pick<Source, 'iam'>; to: Pick<Destination, 'iam' | 'identity'> },
@@ -61,8 +64,8 @@ export async function addAwsPolicies(
 }
 
 /**
- * Removes the actions of services that Lockholm lacks, because AWS's policies can exceed a customer's size
- * limit.
+ * Removes the actions of services that Lockholm lacks, because an AWS managed policy can exceed the size
+ * limit of a customer managed policy.
  */
 function withOwnServices(policy: PolicyJson): PolicyJson {
   const Statement = statementsOf(policy).flatMap((statement) => {

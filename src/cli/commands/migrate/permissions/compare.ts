@@ -27,7 +27,7 @@ export function mayAllow(statement: Statement, action: string): boolean {
 const isIn = (all: readonly Statement[]) => (statement: Statement) =>
   all.some((each) => digestOf({ ...each, Sid: undefined }) === digestOf({ ...statement, Sid: undefined }));
 
-/** Returns whether a policy has every Deny of another, as an equal statement. */
+/** Returns whether `policy` contains every Deny statement of `other`, unchanged. */
 export const hasDeniesOf = (policy: PolicyJson, other: PolicyJson): boolean =>
   statementsOf(other)
     .filter((statement) => !isAllow(statement) && !isNothingLeft(statement))
@@ -36,7 +36,7 @@ export const hasDeniesOf = (policy: PolicyJson, other: PolicyJson): boolean =>
 /** Whether a statement is the placeholder for an empty identity policy, which denies no action. */
 const isNothingLeft = ({ NotAction }: Statement): boolean => stringsOf(NotAction).includes('*');
 
-/** Returns whether a policy certainly has every Deny of another, and allows nothing more. */
+/** Returns whether `policy` certainly has every Deny of `other`, and allows nothing that `other` does not. */
 export function allowsNoMore(policy: PolicyJson, other: PolicyJson): boolean {
   const [ours, theirs] = [statementsOf(policy), statementsOf(other)];
   const scopeOf = ({ Sid: _, Action: __, ...rest }: Statement) => digestOf(rest);

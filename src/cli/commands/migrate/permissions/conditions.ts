@@ -50,7 +50,9 @@ export function mayOverlap(first: string, second: string): boolean {
   );
 }
 
-/** Returns how a condition key differs here for these patterns of actions, or undefined if it does not. */
+/**
+ * Returns how a condition key differs in Lockholm for these patterns of actions, or undefined if it does not.
+ */
 export function findDifference(key: string, actions: readonly string[]): Difference | undefined {
   const name = key.toLowerCase();
   if (/^(?:jwt:|ldap:|svc:|aws:groups$)/.test(name))
@@ -60,8 +62,9 @@ export function findDifference(key: string, actions: readonly string[]): Differe
     (each) =>
       each.keys.some((pattern) => matchesPattern(pattern.toLowerCase(), name)) &&
       each.actions.some((pattern) => actions.some((action) => mayOverlap(pattern, action))) &&
-      // If only individual actions lack the key, report a difference only for a statement that names one of
-      // them. A wildcard also covers other actions, and keeps its meaning.
+      // If Lockholm lacks the key only for individual actions, report a difference only if the statement
+      // names one of those actions. A wildcard also covers other actions, for which the statement keeps its
+      // meaning.
       (each.actions.some((pattern) => pattern.endsWith('*')) ||
         actions.some((action) => each.actions.some((one) => one.toLowerCase() === action.toLowerCase()))),
   );
@@ -84,7 +87,8 @@ export function proposeTest(test: ConditionTest, difference: Difference, source:
   const isComparison = /^String(?:Not)?(?:Equals|Like)(?:IfExists)?$/.test(operator);
   const isNegated = operator.includes('Not');
   if (isComparison && /^aws:userid$/i.test(key)) {
-    // The value for all sessions of a role is `AROA…:*`, and that for the root user is the account's number.
+    // Replace unique IDs with ARNs. The ID for all sessions of a role is `AROA…:*`, and the root user's ID is
+    // the account number.
     const arns = values.map((id) =>
       id === source.fromAccount ? `arn:aws:iam::${id}:root` : source.uniqueIds.get(id.replace(/:?\*$/, '')),
     );

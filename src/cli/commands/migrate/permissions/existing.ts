@@ -1,31 +1,37 @@
 /**
  * Checks whether the destination of a migration allows more than the source, for resources and identities
- * that the migration does not change. Those that existed before the migration keep their own policies, so
- * they can replace the source's only if their policies have the same restrictions.
+ * that the migration does not change. A resource or identity that existed at the destination before the
+ * migration keeps its own policies. It can stand in for its namesake at the source only if those policies
+ * have the same restrictions.
  */
 import { digestOf, type Item, ofKind, type PolicyJson } from '../items.ts';
 import { allowsNoMore, hasDeniesOf } from './compare.ts';
 import { holderOf } from './identities.ts';
 import { statementsOf } from './translate.ts';
 
-/** The items of the source or the destination, by their destination names. */
+/** The items (resources and settings) of the source or the destination, by their destination names. */
 type Items = ReadonlyMap<string, Item>;
 
 export interface BothSides {
+  /** The source's items, translated for the destination. */
   readonly wanted: Items;
+  /** The items that the destination has. */
   readonly here: Items;
   /** The documents of the AWS managed policies that this server has, by ARN. */
   readonly builtIn: ReadonlyMap<string, PolicyJson>;
 }
 
-/** Returns whether the resource or identity of this ARN lacks a Deny or a boundary that the source has. */
+/**
+ * Returns whether the resource or identity with this ARN lacks a Deny or a permissions boundary that it has
+ * at the source.
+ */
 export function lacksRestriction(arn: string, { wanted: desired, here, builtIn }: BothSides): boolean {
   const statementsIn = (items: Items, name: string) => statementsFor(name, items, builtIn);
   const ours = { Statement: statementsIn(here, arn) };
   const theirs = { Statement: statementsIn(desired, arn) };
   const boundary = holderOf(desired.get(arn))?.boundary;
   if (boundary !== undefined && boundary !== holderOf(here.get(arn))?.boundary) return true;
-  // A boundary also restricts by what it does not allow.
+  // A policy that is used as a permissions boundary must also allow no more than at the source.
   const isBoundary = [...ofKind(desired.values(), 'user'), ...ofKind(desired.values(), 'role')].some(
     ({ value }) => value?.boundary === arn,
   );
@@ -60,7 +66,8 @@ export function isRevocation(item: Item, present: Item | undefined, sides: BothS
     !allowsNoMore(ours ?? {}, theirs ?? {});
   if (['description', 'rotation', 'cors', 'lifecycle', 'suspension', 'versioning'].includes(item.kind))
     return false;
-  // Retiring the source's key is the last step of a migration, and must not be repeated here.
+  // Disabling or deleting the source's key is no revocation. It is the last step of a migration, and must not
+  // be repeated at the destination.
   if (item.kind === 'key' || item.kind === 'disabled') return false;
   if (item.kind === 'grant') return item.value === undefined;
   if (item.kind === 'block' || item.kind === 'account-block') return item.value !== undefined;

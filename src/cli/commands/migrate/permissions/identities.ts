@@ -17,7 +17,7 @@ export const isIdentity = (item: Item): item is IdentityItem =>
 export const holderOf = (item: Item | undefined): PolicyHolder | undefined =>
   item?.kind === 'group' || item?.kind === 'user' || item?.kind === 'role' ? item.value : undefined;
 
-/** Returns the ARNs of a holder's boundary, managed policies and groups. */
+/** Returns the ARNs of the permissions boundary, managed policies and groups of a user, group or role. */
 export const referencesOf = ({ boundary, attached, groups }: PolicyHolder): readonly string[] => [
   ...(boundary === undefined ? [] : [boundary]),
   ...attached,
@@ -58,6 +58,7 @@ export function chooseIdentities(source: Inventory, selection: Selection, note: 
   return chosen;
 }
 
+/** Translates a user, group or role. `needs` has the ARNs that must exist before it is written. */
 export function translateHolder(
   arn: string,
   holder: PolicyHolder,

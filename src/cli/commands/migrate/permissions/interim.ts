@@ -10,7 +10,7 @@ import { statementsOf } from './translate.ts';
 const Version = '2012-10-17';
 const Sid = 'LockholmMigrationInProgress';
 
-/** A user or role has this boundary while its policies change. */
+/** A user or role has this permissions boundary while its policies change. */
 export const INTERIM_BOUNDARY = 'arn:aws:iam::aws:policy/AWSDenyAll';
 
 /** Whether a policy is one of the interim policies in this file. */
@@ -19,7 +19,7 @@ export const isInterim = (policy: PolicyJson | undefined): boolean =>
 
 /**
  * Returns the `aws:userid` pattern of the migrating user. For a role, the pattern matches every session,
- * because the next run uses a new one.
+ * because the next run uses a new session.
  */
 export const migratorIdOf = ({ arn, userId }: Identity): string =>
   arn.includes(':assumed-role/') ? `${userId.split(':')[0]}:*` : userId;
@@ -68,8 +68,8 @@ export const interimIdentityPolicy: PolicyJson = {
 };
 
 /**
- * Placeholders for a policy that loses all its statements in translation, since a policy needs one. They
- * allow nothing.
+ * Placeholders for a policy that loses all its statements in translation, since a policy must have a
+ * statement. They allow nothing.
  */
 export const emptyIdentityPolicy: PolicyJson = {
   Version,

@@ -11,7 +11,7 @@ export interface Translation {
   readonly toAccount: string;
   /** The other accounts that have the same owner on both sides. */
   readonly keptAccounts: readonly string[];
-  /** The source's ARNs of the users, roles and providers that exist here after the run. */
+  /** The source's ARNs of the users, roles and providers that exist at the destination after the run. */
   readonly principals: ReadonlySet<string>;
   /** The source's ARNs of its users and roles, by unique id. */
   readonly uniqueIds: ReadonlyMap<string, string>;
@@ -32,15 +32,17 @@ export function rename(text: string, { fromAccount, toAccount, copies }: Account
   if (fields[0] !== 'arn' || fields.length < 6) return text;
   if (/^aws[a-z-]*$/.test(fields[1] ?? '')) fields[1] = 'aws';
   if (fields[4] === fromAccount) fields[4] = toAccount;
-  // AWS keeps the slash at the end of an issuer such as Entra ID's, and this server does not.
+  // Remove the trailing slash of an OIDC provider. AWS keeps it for an issuer such as Entra ID's, but
+  // Lockholm does not.
   const arn = fields.join(':');
   return copies.get(text) ?? (fields[5]?.startsWith('oidc-provider/') ? arn.replace(/\/$/, '') : arn);
 }
 
 /**
- * Returns the ARNs to add to a restriction, so that a pattern for AWS managed policies also covers their
- * copies. If the pattern matches all AWS managed policies, one wildcard is added, because a policy's size is
- * limited. A `?` is treated as `*`, which can only widen the restriction.
+ * Returns the ARNs to add to a restriction that names AWS managed policies by a pattern. The migration copies
+ * some of those policies under new ARNs, which the restriction must cover too. If the pattern matches all AWS
+ * managed policies, the result is one wildcard, because a policy's size is limited. A `?` is treated as `*`,
+ * which can only widen the restriction.
  */
 export function findCopiesMatching(pattern: string, accounts: Accounts): readonly string[] {
   const wide = pattern.replaceAll('?', '*');
@@ -57,8 +59,8 @@ const accountIn = (name: string): string | undefined => {
 };
 
 /**
- * Returns the account id in a name, unless it is the source's or a kept account. At the destination, such an
- * id could be assigned to an unrelated tenant.
+ * Returns the account id in a name, unless it is the source's account or one of `keptAccounts`. At the
+ * destination, such a foreign ID could belong to an unrelated tenant.
  */
 export function otherAccountIn(name: string, { fromAccount, keptAccounts }: Translation): string | undefined {
   const account = accountIn(name);
@@ -68,8 +70,9 @@ export function otherAccountIn(name: string, { fromAccount, keptAccounts }: Tran
 }
 
 /**
- * Returns whether a principal is valid at the destination. Principals of other accounts are valid only if the
- * account is kept, except for its root and federated users, which callers check with `otherAccountIn`.
+ * Returns whether a principal is valid at the destination. A user or role of another account is valid only if
+ * that account is in `keptAccounts`. For another account's root user and federated users it returns true, so
+ * callers must also check `otherAccountIn`.
  */
 export function canExist(kind: string, name: string, translation: Translation): boolean {
   if (name === '*' || kind === 'Service') return true;

@@ -27,8 +27,8 @@ export interface Proposal {
 }
 
 /**
- * Returns a proposal's file name without its extension. The subject is untrusted, so only word characters are
- * used.
+ * Returns a proposal's file name without its extension. The policy's name is untrusted, so only word
+ * characters are used.
  */
 function fileNameOf({ subject, original }: Proposal): string {
   const resource = subject.split(':').slice(5).join(':');

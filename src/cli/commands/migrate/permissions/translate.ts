@@ -4,8 +4,8 @@
  *
  * A change that can only remove permissions is made and reported as a note: an Allow is dropped, or loses a
  * principal that does not exist at the destination. A Deny is never dropped. If a Deny or another restriction
- * would have a different meaning at the destination, that is an obstacle. The result is then only a proposal
- * for the user to edit, and MUST NOT be written to the server.
+ * would have a different meaning at the destination, that is reported as an *obstacle*. The result is then
+ * only a proposal for the user to edit, and MUST NOT be written to the server.
  */
 import { isObject } from '../../../../base/text/json.ts';
 import { variablesIn } from '../../../../policy/pattern.ts';
@@ -18,6 +18,7 @@ type Statement = Record<string, unknown>;
 /** One step of the translation. It returns undefined if the statement is left out. */
 type Step = (statement: Statement, place: Place) => Statement | undefined;
 
+/** The context in which a statement is translated. `subject` names its policy. */
 interface Place extends Translation {
   readonly subject: string;
   /** Reports a part of the statement that cannot be translated. `text` is a full sentence. */
@@ -69,7 +70,7 @@ const withoutUnknownActions: Step = (statement, { note, subject }) => {
 
 const checkConditionKeys: Step = (statement, place) => {
   const actions = statement.Action === undefined ? ['*'] : stringsOf(statement.Action);
-  // A statement about other services, such as DynamoDB, has no effect here.
+  // Skip a statement about other services, such as DynamoDB, which has no effect in Lockholm.
   if (!actions.some(isOwnAction)) return statement;
   const tests = entriesOf(statement.Condition).flatMap(([operator, keys]) =>
     entriesOf(keys).map(([key, values]) => ({ operator, key, values: stringsOf(values) })),
@@ -93,7 +94,8 @@ const checkConditionKeys: Step = (statement, place) => {
     const earlier = Object.hasOwn(Condition[operator] ?? {}, key)
       ? stringsOf(Condition[operator]?.[key])
       : [];
-    // Two negated tests of one key equal one test with all values. Two positive tests do not.
+    // Merge tests that now have the same key. Two negated tests equal one test with all values, but two
+    // positive tests do not, so the user must edit those.
     const conflict =
       earlier.length > 0 && !operator.includes('Not') ? [`${PLACEHOLDER}: two tests were merged`] : [];
     Condition[operator] = { ...Condition[operator], [key]: [...earlier, ...conflict, ...values] };
@@ -110,7 +112,8 @@ const translatePrincipals: Step = (statement, place) => {
   const admits = isAllow(statement) === (element === 'Principal');
   const isOther = (name: string) => admits && otherAccountIn(name, place) !== undefined;
   const exists = (kind: string, name: string) => !isOther(name) && canExist(kind, name, place);
-  // A Deny that loses its last exception would lock out every principal, including the administrators.
+  // Keep at least one exception of a Deny. Without any, it would lock out every principal, including the
+  // administrators.
   const canLeaveOut =
     admits &&
     (isAllow(statement) ||
@@ -133,7 +136,7 @@ const translatePrincipals: Step = (statement, place) => {
   return isAllow(statement) && admits ? undefined : statement;
 };
 
-/** The values of these condition keys are accounts, or ARNs in them. */
+/** Matches the condition keys whose values are account IDs or ARNs. */
 const NAMES_ACCOUNT =
   /^(?:aws|kms|s3|sts|iam|ec2):\w*(?:Account|Arn|Principal|Owner|KeyId|Boundary)$|kms-key-id$/i;
 
@@ -174,8 +177,8 @@ const translateConditions: Step = (statement, place) => {
 const renameKey = (key: string): string => key.replace(/^([\w-]+\.[^:]+)\/:/, '$1:');
 
 /**
- * Renames ARNs, and the account ids in keys that hold accounts. A tag or prefix that equals an id is
- * unchanged.
+ * Translates a condition's value if it is an ARN, or if its key holds account IDs. A tag or prefix that
+ * happens to equal an account ID is unchanged.
  */
 const renameValue = (key: string, value: string, place: Place): string =>
   value.startsWith('arn:') || NAMES_ACCOUNT.test(key) ? rename(value, place) : value;

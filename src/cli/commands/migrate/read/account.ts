@@ -1,6 +1,6 @@
 /**
  * Reads the configuration of an account for a migration: its buckets, identities and keys. The same code
- * reads the source and the destination.
+ * reads the source and the destination. The result is an *inventory* of items (resources and their settings).
  */
 import { ignoring } from '../errors.ts';
 import { type Item, ofKind } from '../items.ts';
@@ -14,7 +14,7 @@ import { aliasesIn, keysIn, readKeys } from './keys.ts';
 export interface ReadScope {
   /** The caller's identity. If it is undefined, only buckets are read. */
   readonly identity: Identity | undefined;
-  /** The Regions of the buckets. If there are none, all buckets are read. */
+  /** The Regions of the buckets. If the list is empty, all buckets are read. */
   readonly regions: readonly string[];
   /** The Regions of the keys. If this is undefined, the Regions are discovered. */
   readonly keyRegions: readonly string[] | undefined;
@@ -30,7 +30,10 @@ export interface AccountReading {
 export const accountBlockName = ({ partition, account }: Identity): string =>
   `arn:${partition}:iam::${account}:root#block`;
 
-/** Reads one side. Failed reads are recorded in the inventory, unless the error ends the run. */
+/**
+ * Reads the source's or the destination's account. Failed reads are recorded in the inventory, unless the
+ * error ends the run.
+ */
 export async function readAccount(side: Clients, scope: ReadScope): Promise<AccountReading> {
   const { identity, regions, isSelected } = scope;
   const inventory = new Inventory(side.label);
@@ -77,7 +80,7 @@ export function hasOwnArn(
   }
 }
 
-/** Returns the keys of `Inventory.unread` that would show a failure to read this resource or grant. */
+/** Returns the names under which `Inventory.unread` would record a failure to read this resource or grant. */
 export function readsOf(name: string): readonly string[] {
   const [arn = ''] = name.split('#');
   const [, , service, region = '', , resource = ''] = arn.split(':');

@@ -10,6 +10,7 @@ import type { Candidate } from '../selection.ts';
 import type { Clients } from '../sides.ts';
 import { allPages, forEachConcurrently, type Inventory, toPolicy } from './inventory.ts';
 
+/** The name of the listing of buckets in the inventory. */
 export const BUCKETS = 'buckets';
 
 /** Validates bucket names, which come from a possibly hostile source and become part of ARNs and paths. */
@@ -77,7 +78,10 @@ async function regionOf(side: Clients, Bucket: string, listed: string | undefine
 const readTags = async (s3: S3, Bucket: string) =>
   toTags((await s3.getBucketTagging({ Bucket }).catch(ignoring('NoSuchTagSet', 'NotImplemented')))?.TagSet);
 
-/** One API call that reads bucket settings. `words` has the suffixes of their item names, after the `#`. */
+/**
+ * One API call that reads bucket settings. Each setting is stored under the name `BUCKET-ARN#WORD`, and
+ * `words` lists those words.
+ */
 interface Setting {
   readonly words: readonly string[];
   read(): Promise<readonly Item[]>;
@@ -173,8 +177,8 @@ export function settingsOf(
 }
 
 /**
- * Probes for the settings that Lockholm refuses or ignores. Each resolves to an empty value if its setting is
- * off.
+ * The functions that detect the settings that Lockholm refuses or ignores. Each resolves to an empty value if
+ * its setting is off.
  */
 const settingsLeftOut: Readonly<Record<string, (s3: S3, input: { Bucket: string }) => Promise<unknown>>> = {
   'ACL grants': async (s3, input) => {

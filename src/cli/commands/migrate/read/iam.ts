@@ -4,6 +4,7 @@ import { ignoring } from '../errors.ts';
 import { lastPartOf, type ManagedPolicy, type PolicyHolder, toTags } from '../items.ts';
 import { allPages, forEachConcurrently, type Inventory, toPolicy } from './inventory.ts';
 
+/** The names under which the inventory records these two listings. */
 export const IDENTITIES = 'users, groups, roles and policies';
 export const PROVIDERS = 'OpenID Connect providers';
 
@@ -26,8 +27,8 @@ const holderOf = (arn: string, detail: Detail, inline: readonly PolicyDetail[] =
 });
 
 /**
- * Adds all identities to `found`, even unselected ones, because they may have a Deny that applies to a
- * selected one.
+ * Adds all identities to `found`, even those that are not selected. An unselected group or policy may have a
+ * Deny that applies to a selected user.
  */
 export async function readIdentities(iam: IAM, found: Inventory): Promise<void> {
   const listing = IDENTITIES;

@@ -38,7 +38,7 @@ export class Inventory {
     this.items.set(item.name, item);
   }
 
-  /** Treats a resource and its parts as unread. */
+  /** Removes a resource and its settings from the items, and records it as unreadable. */
   reject(arn: string, error: string): void {
     for (const item of this.items.values()) if (item.arn === arn) this.items.delete(item.name);
     this.keys.delete(arn);
@@ -62,7 +62,7 @@ export class Inventory {
     }
   }
 
-  /** Like `attempt`, for a read that lists items. */
+  /** Like `attempt`, for a read that lists items. If it succeeds, the listing is recorded as complete. */
   async list(listing: string, read: () => Promise<void>): Promise<void> {
     await this.attempt(listing, () => read().then(() => this.listings.add(listing)));
   }

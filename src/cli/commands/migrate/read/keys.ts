@@ -4,11 +4,13 @@ import { digestOf, type Grant, type Tags } from '../items.ts';
 import type { Candidate } from '../selection.ts';
 import { allPages, forEachConcurrently, type Inventory, toPolicy } from './inventory.ts';
 
+/** These functions return the names under which the inventory records a Region's listings. */
 export const keysIn = (region: string): string => `keys in ${region}`;
 export const aliasesIn = (region: string): string => `aliases in ${region}`;
 
 /**
- * Tags that have a special meaning to a server. They are not copied, because a source must not control them.
+ * Tags that have a special meaning to AWS, Lockholm or an emulator. They are not copied, because the source
+ * must not control that behaviour.
  */
 const RESERVED_TAG = /^(?:aws:|lockholm:|_custom_id_$|_custom_key_material_$)/i;
 

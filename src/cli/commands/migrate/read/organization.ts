@@ -10,12 +10,16 @@ import type { Source } from '../sides.ts';
 import { allPages } from './inventory.ts';
 
 const TYPES = ['SERVICE_CONTROL_POLICY', 'RESOURCE_CONTROL_POLICY'] as const;
+/** The default policies, which restrict nothing. */
 const LIMITS_NOTHING = ['p-FullAWSAccess', 'p-RCPFullAWSAccess'];
-/** An account is below a root and at most five organizational units. */
+/** The maximum depth of an organization: the account, at most five organizational units, and the root. */
 const MAX_LEVELS = 7;
 const EFFECT = 'Principals can have more rights here, unless you add the same limits as boundaries.';
 
-/** Returns a blocking decision for each such policy, or a single one if the policies cannot be read. */
+/**
+ * Returns a question for each such policy, which the user must accept before the run continues. Returns a
+ * single question if the policies cannot be read.
+ */
 export async function findOrganizationStops(from: Source): Promise<readonly Decision[]> {
   if (from.isLockholm || from.identity === undefined) return [];
   const { account } = from.identity;

@@ -12,7 +12,10 @@ import { policyText, type WriteContext, type Writers } from './writer.ts';
 
 interface Target {
   readonly Bucket: string;
-  /** Another account may own a bucket of this name. */
+  /**
+   * The account that must own the bucket. Without it, a write could reach another account's bucket of this
+   * name.
+   */
   readonly ExpectedBucketOwner: string;
 }
 
@@ -97,7 +100,10 @@ export const bucketWriters = {
   ),
 } satisfies Partial<Writers<Kind>>;
 
-/** Returns an item's value after a write. The server fills in the defaults of a bucket's settings. */
+/**
+ * Reads an item's value back after a write. It can differ from the written value, because the server fills in
+ * the defaults of a bucket's settings.
+ */
 export async function readBack(item: Item, to: Destination): Promise<unknown> {
   const { kind, arn, region } = item;
   const Bucket = lastPartOf(arn);
@@ -111,7 +117,7 @@ export async function readBack(item: Item, to: Destination): Promise<unknown> {
   }
   if (!['block', 'encryption', 'cors', 'lifecycle'].includes(kind)) return item.value;
   const read = settingsOf(to.s3(region), Bucket, arn, region).find(({ words }) => words.includes(kind))?.read;
-  // The bucket policy may deny the read by now.
+  // Fall back to the written value, because the bucket policy may now deny the read.
   return read?.().then(
     ([stored]) => stored?.value,
     () => item.value,

@@ -13,6 +13,7 @@ import { isAllow, statementsOf } from '../permissions/translate.ts';
 import { policyText, type WriteContext, type Writers, without } from './writer.ts';
 
 const MAX_POLICY_VERSIONS = 5;
+/** The value of a user, group or role that does not exist. */
 const NOTHING: PolicyHolder = { name: '', path: '/', tags: {}, inline: {}, attached: [], groups: [] };
 
 /** The calls of IAM that differ only in whether they name a user, a group or a role. */
@@ -122,7 +123,8 @@ async function writeRole(item: ItemOf<'role'>, present: PolicyHolder | undefined
   const { value: desired = NOTHING } = item;
   const interim = { RoleName, PermissionsBoundary: INTERIM_BOUNDARY };
   const isSelf = isMigrator(item.arn, context.to.identity);
-  // Trust policies can name each other's roles, and so are set once all roles exist.
+  // Create the role with a trust policy that denies everyone. Trust policies can name other roles, so the
+  // real policies are set once all roles exist.
   if (present === undefined)
     await iam.createRole({
       ...interim,
@@ -162,7 +164,8 @@ async function writeGroup(
   const iam = context.to.iam();
   const GroupName = lastPartOf(arn);
   if (present === undefined) await iam.createGroup({ GroupName, Path: value?.path });
-  // A member that was added here, or whose change was not accepted, must not lose the group's Denies.
+  // Refuse to delete a group that still has members, because they would lose its Denies. A member may have
+  // been added at the destination, or its own update may not have been accepted.
   if (value === undefined && (await iam.getGroup({ GroupName })).Users?.length)
     throw new Error('the group still has members');
   const calls: PolicyCalls = {
@@ -175,7 +178,7 @@ async function writeGroup(
   if (value === undefined) await iam.deleteGroup({ GroupName });
 }
 
-/** Deletes a policy's oldest versions, until `left` versions remain besides the default one. */
+/** Deletes a policy's oldest versions, until `left` versions remain besides the default version. */
 async function pruneVersions(iam: IAM, PolicyArn: string, left: number): Promise<void> {
   const { Versions = [] } = await iam.listPolicyVersions({ PolicyArn });
   const newestFirst = Versions.filter((version) => !version.IsDefaultVersion).sort(

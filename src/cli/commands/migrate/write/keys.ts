@@ -24,8 +24,8 @@ async function createKey({ arn, region, needs }: ItemOf<'key'>, key: Values['key
   const closed = { Policy: policyText(interimKeyPolicy(to.identity)), BypassPolicyLockoutSafetyCheck: true };
   if (isReplica(source.keys.get(sourceArn))) {
     const [KeyId = ''] = needs ?? [];
-    // Without this check, a hostile source could replicate any key of the destination under a policy of its
-    // choice.
+    // Replicate only a key that this migration has copied. Otherwise a hostile source could replicate any key
+    // of the destination, under a policy of its choice.
     if (context.records.get(KeyId)?.state !== 'done')
       throw new Error(`its primary key ${KeyId} must be migrated first`);
     return to.kms(KeyId.split(':')[3]).replicateKey({ KeyId, ReplicaRegion: region, ...closed });
@@ -73,7 +73,8 @@ async function fingerprintOf(
 
 export const keyWriters: Writers<KeyKind> = {
   /**
-   * Creates a key, or disables it if the source has deleted it. It is never deleted: ciphertexts may need it.
+   * Creates a key, or disables it if the source has deleted it. The copy is never deleted, because
+   * ciphertexts may need it.
    */
   async key(item, present, context) {
     if (item.value === undefined) await context.to.kms(item.region).disableKey({ KeyId: item.arn });

@@ -11,7 +11,9 @@ import type { Sides } from '../sides.ts';
 /** The clients and the state of the run that every writer receives. */
 export interface WriteContext extends Sides {
   readonly source: Inventory;
+  /** The items that the destination had when the plan was made. */
   readonly here: Inventory;
+  /** What earlier runs have recorded about each item. */
   readonly records: Records;
   /** The source's ARN of the item's resource. */
   readonly sourceArn: string;
