@@ -14,9 +14,7 @@ export function registerChangePassword(user: Command): void {
   const command = user
     .command('change-password')
     .summary('Change the password of an HSM user')
-    .description(
-      'Change the password of an HSM user. An administrator can change any user’s password, which also unlocks that user.',
-    )
+    .description('Change the password of an HSM user. An administrator can change any user’s password.')
     .option('--username <name>', 'the user whose password to change (default: the user who logs in)')
     .addOption(roleOption());
   setChangeAction(addLoginOptions(addNewPasswordOptions(command)), async (options) => {
