@@ -16,6 +16,7 @@ import type { MonitoredApiProcess } from './stages.ts';
 
 const MAX_CONNECTIONS = 256;
 const TIMEOUT_MS = 10_000;
+/** Why a node is unready if it alone has lost its connection to the database. */
 const CUT_OFF = 'the database does not answer this node, but answers another';
 
 const plain = (status: number, text: string): Reply => ({
@@ -47,6 +48,7 @@ export async function startAdminListener(
 function createHandler(monitoring: MonitoredApiProcess): RequestListener {
   const { monitor, health, log, settings } = monitoring;
   const collect = startMetrics(monitoring);
+  // Checks whether another node of the high-availability cluster is serving calls.
   const isAnotherAnswering = settings.adminPeers && createPeerCheck(settings.adminPeers);
   const answerReadiness = async (url: string): Promise<Reply> => {
     if (!monitor.unready() && health.isWaitingForDatabase()) {

@@ -1,20 +1,21 @@
 /**
  * Starts the parts of the API process in the order of their dependencies, and closes them in reverse.
  *
- * The order is a matter of safety. No row may be trusted before an engine can verify it, no event may be
- * appended before the previous run's events are recovered, and no client may connect before a restore is
- * complete. So the start has stages. Each takes what the earlier ones return, and stages.ts declares what
- * that is:
+ * The order is a matter of safety. No database row may be trusted before an engine can verify its MAC, no
+ * audit event may be appended before the previous run's events are recovered, and no client may connect
+ * before a restore is complete. So the start has stages. Each stage takes what the earlier ones return, and
+ * stages.ts declares what that is:
  *
- * 1. `openStoreAndJournal` locks the data folder, and opens the database and the journal.
- * 2. `openEngines` and `unseal` load the domain keys, and recover the journal. If the seal is being rotated,
- *    the API process does only that, and ends.
+ * 1. `openStoreAndJournal` locks the data folder, and opens the database and the journal (the audit log's
+ *    storage).
+ * 2. `openEngines` and `unseal` load the domain keys, which encrypt all stored keys, and recover the journal.
+ *    If the seal is being rotated, the API process only performs the rotation, and then exits.
  * 3. `join` registers the process as a user of the database.
  * 4. `startServices` starts the services, the backup and the jobs.
  * 5. `startListening` accepts clients.
  *
  * Whatever a stage opens, it adds to one stack, `closing`. A failed start and a stop both unwind that stack.
- * What differs between a single server and a node is behind `Deployment`.
+ * What differs between a single server and a node of a high-availability cluster is behind `Deployment`.
  */
 
 import { systemClock } from '../../base/clock.ts';
@@ -42,6 +43,7 @@ import { openEngines, unseal } from './unseal.ts';
 
 /** The processes that the supervisor connects with the API process. */
 export interface Siblings {
+  /** The sockets to the engines. */
   readonly pairs: EnginePairs;
   readonly hsmHost: HsmHosts;
   readonly volumeHost: VolumeClient;
@@ -62,6 +64,7 @@ export class ApiProcess {
   readonly #listeners: readonly HttpListener[];
   readonly #cleanStop: CleanStop;
   readonly #closing: AsyncDisposableStack;
+  /** Makes calls fail at once if the database is unavailable, instead of waiting for it. */
   readonly #stopOutlastingOutages: () => void;
 
   private constructor(
@@ -80,7 +83,8 @@ export class ApiProcess {
   /**
    * Starts the API process, and resolves when clients can connect. After a rotation of the seal it resolves
    * with undefined, and the supervisor restarts the process. On failure it closes everything it opened, then
-   * rejects. With `drill`, it runs that instead of listening, closes everything, and resolves with undefined.
+   * rejects. For a restore drill, it runs `drill` instead of listening, closes everything, and resolves with
+   * undefined.
    */
   static async start(
     deployment: Deployment,
@@ -123,7 +127,8 @@ export class ApiProcess {
       await recordOpening(state, storage.events);
       const backup = Promise.withResolvers<Backup | undefined>();
       using _ = { [Symbol.dispose]: () => backup.resolve(undefined) };
-      // The settings that custodians approved are known only now.
+      // Read the settings again. Some need the approval of custodians (the people who must jointly approve
+      // sensitive changes), and their approved values are known only now.
       const open: OpenApiProcess = { ...opening, ...storage, ...unsealed, settings: live.current };
       const membership = await database.join(open, backup.promise);
       const serving = await startServices({ ...open, membership }, hsmHost, volumeHost).catch(
@@ -144,7 +149,7 @@ export class ApiProcess {
       void database.restartNeeded?.then(crash);
       return new ApiProcess(addresses, listeners, serving, closing.move());
     } catch (error) {
-      // A drill must show the backup as it is.
+      // Try to repair damaged rows, except in a drill, which must show the backup as it is.
       throw drill === undefined ? await repairAfter(error, { ...opening, ...storage, ...engines }) : error;
     }
   }
@@ -161,7 +166,7 @@ export class ApiProcess {
     await this.#closing.disposeAsync();
   }
 
-  /** Like `close`, but completes the backup. Returns why the repository still lacks something, if it does. */
+  /** Like `close`, but completes the backup. If the backup is still incomplete, returns the reason. */
   async stop(graceMs: number): Promise<string | undefined> {
     this.#stopOutlastingOutages();
     await this.#cleanStop.begin();

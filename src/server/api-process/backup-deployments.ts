@@ -1,6 +1,6 @@
 /**
- * Implements `BackupDeployment` for a single server and for a node of a high-availability cluster. The
- * interface documents the members.
+ * Defines how the backup behaves on a single server, and on a node of a high-availability cluster. The
+ * interface `BackupDeployment` documents each member.
  */
 
 import { freeSpace } from '../../base/files/disk-space.ts';
@@ -14,6 +14,7 @@ import { BRIEF_WAIT_MS, LEADER_WAIT_MS, STALL_MS } from '../backup/write/deadlin
 import { listGaps } from '../history/gaps.ts';
 
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
+/** How often the leader looks for backup snapshots that a crashed node has left unfinished. */
 const RECOVERY_MS = 60_000;
 
 export const singleServerBackup: BackupDeployment = {
@@ -27,6 +28,7 @@ export const singleServerBackup: BackupDeployment = {
   othersMayPromote: false,
   isDiskNearlyFull(data) {
     const { bytes, total } = freeSpace(data);
+    // The threshold is 4 % of the disk, but at least 128 MiB and at most 2 GiB.
     return bytes < Math.min(MIN_FREE_BYTES, Math.max(total / 25, 128 * 1024 ** 2));
   },
   sharesDiskWithData: shareDisk,
@@ -47,7 +49,8 @@ export const nodeBackup: BackupDeployment = {
   async recoverSnapshots(recover, { leader, closing }) {
     closing.defer(leader.whileLeading(() => repeat(RECOVERY_MS, recover)));
   },
-  // Nodes store recovery mode in their database: see `Membership.noteFailedStart`.
+  // `isHeld` and `hold` read and set recovery mode. They do nothing here, because nodes store that mode in
+  // their database (`Membership.noteFailedStart`).
   isHeld: () => false,
   hold: () => undefined,
   isRecordedLoss: async (rows, hash) => (await listGaps(rows)).some(({ leaves }) => leaves === hash),

@@ -3,9 +3,9 @@
  *
  * After a failover or a restore, the database may lack changes that were already acknowledged, such as
  * revocations. So at startup, and whenever the database has restarted, the node compares the database with
- * its own history and with the backup repository (`Reconciler`). The node's queries wait until the check
- * passes. If the database was rolled back, the node enters recovery mode until `lockholm recover` resolves
- * that.
+ * its *history* (a local record of how far the database had advanced) and with the backup repository
+ * (`Reconciler`). The node's queries wait until the check passes. If the database was rolled back, the node
+ * enters recovery mode until `lockholm recover` resolves that. In the code, that outcome is called `held`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
@@ -41,6 +41,7 @@ type GateApiProcess = StartContext &
 
 const POLL_MS = 100;
 const RECOVERY_MODE_POLL_MS = 1000;
+/** How often a running node updates its history. */
 const ADVANCE_MS = 1000;
 
 /**
@@ -53,7 +54,7 @@ async function openParts(
   closing: AsyncDisposableStack,
 ): Promise<ReconcilerParts> {
   const { settings, seal } = apiProcess;
-  // The statements of a running node wait for this check.
+  // A running node's SQL statements wait for this check, so the check needs a separate connection.
   const database = postgres.database.onGated
     ? closing.adopt(postgres.gate.connect(), (open) => open.close())
     : postgres.database;
@@ -79,6 +80,7 @@ export async function passGate(
   const parts = await openParts(apiProcess, postgres, closing);
   const { history, nodes = [] } = historyFile.content;
   const reconciler = new Reconciler(parts, { node, history, nodes, wasServing });
+  /** Why the operator's last choice in `lockholm recover` could not be applied. */
   let failure: string | undefined;
   for (let held = closing.use(recoveryModeApiProcess(settings, log)); ; ) {
     const choice = await readChoice(settings.data);
@@ -161,7 +163,7 @@ export async function watchGate(
     isOutage(error) || log.warn('the history of this node was not updated', { error });
   const advancing = repeatSerially({ tickMs: ADVANCE_MS, report }, stopping.signal, async () => {
     await history.advance();
-    // This waits for the repository, which must not delay the next round.
+    // Do not await `decide`. It waits for the backup repository, which must not delay the next round.
     history.decide().catch(() => undefined);
   });
   closing.defer(async () => {

@@ -1,6 +1,7 @@
 /**
- * The API process's part of a restore drill. It has the engine decrypt every key, and decrypts all content by
- * the same code path as a legal order. Each chunk is discarded at once, so only counts leave this file.
+ * The API process's part of a restore drill, which tests that a backup can be decrypted. The drill has the
+ * engine decrypt every key. It also decrypts every object and volume, with the code that discloses data for a
+ * legal order. Each chunk is discarded at once, so only counts leave this file.
  */
 
 import { ServiceError } from '../../base/errors.ts';
@@ -33,6 +34,7 @@ const nouns: Readonly<Record<string, string>> = {
 
 type Report = (counts: DrillCounts, isComplete: boolean) => void;
 
+/** Counts the items that were read, that are damaged, and that a drill cannot check (`unproved`). */
 class Counter {
   readonly counts: DrillCounts = { read: {}, damaged: {}, unproved: {}, bytes: 0 };
   readonly #report: Report;
@@ -77,8 +79,8 @@ export async function readAll(apiProcess: ServingApiProcess, report: Report): Pr
 }
 
 /**
- * Rejects if rows contradict the audit log. Such a server still starts and decrypts, but does not serve the
- * tenants who need those rows.
+ * Rejects if database rows contradict the audit log. Such a server still starts and decrypts, but does not
+ * serve the tenants who need those rows.
  */
 async function requireCurrentRows({ freshRows }: ServingApiProcess): Promise<void> {
   if (freshRows.mode === 'held' || (await freshRows.compare()).length > 0)
@@ -132,10 +134,11 @@ async function readResources(
   }
 }
 
+/** Returns the account that owns a KMS key. */
 export const ownerOf = (keyArn: string): AccountId =>
   assertDefined(parseKmsArn(keyArn), 'ARN of a key').account;
 
-/** Names the kind of key, if it is one that a drill cannot use. */
+/** If a drill cannot use the key that protects an item, returns a description of that kind of key. */
 async function findObstacle(keys: LegalOrderKeys, protection: Protection): Promise<string | undefined> {
   if (protection.by !== 'kms') return protection.by === 'customer' ? 'keys of clients (SSE-C)' : undefined;
   const obstacle = await keys.obstacle(ownerOf(protection.keyArn), protection.keyArn, protection.materialId);

@@ -1,6 +1,9 @@
 /**
  * Connects the API process to the engines, the processes that hold key material. The supervisor supplies a
  * socket for each engine, and reports its status.
+ *
+ * A *lane* identifies one of the two engines (fast or slow), and a *pair* is the socket pair that connects to
+ * that engine.
  */
 import type { Socket } from 'node:net';
 import { EngineClient } from '../../keys/engine/protocol/client.ts';
@@ -8,7 +11,10 @@ import type { Lane } from '../../keys/engine/protocol/ipc.ts';
 import { EngineWatch } from '../operator/engine-watch.ts';
 import type { Domain } from '../rotation/domain-keys/domain.ts';
 
-/** Creates the engine client. `domain` returns undefined until the domain state is loaded. */
+/**
+ * Creates the engine client. `domain` returns undefined until the domain state (the keys that encrypt all
+ * stored keys) is loaded.
+ */
 export function connectEngines(pairs: EnginePairs, domain: () => Domain | undefined) {
   const { watch } = pairs;
   const engine = new EngineClient({
@@ -35,6 +41,7 @@ export class EnginePairs {
   readonly #early = new Map<Lane, Socket>();
   #client: EngineClient | undefined;
 
+  /** Accepts the socket of a newly started engine. `restarts` counts that engine's restarts. */
   give(lane: Lane, socket: Socket, restarts: number): void {
     this.watch.started(lane, restarts);
     if (this.#client !== undefined) {

@@ -38,9 +38,9 @@ const remoteClient = ({ address, peerAddress, key, zones, account }: HsmHostSett
   );
 
 /**
- * Returns a node's client for its volume host (docs/internals/decisions/volumes.md), or undefined
- * if it has none. The client connects only after `open`, so that a restored server never uses the
- * identity of the one that it was copied from.
+ * Returns the client for a high-availability cluster's volume host (docs/internals/decisions/volumes.md), or
+ * undefined if no such host is configured. The client connects only after `open`, so that a restored server
+ * never uses the identity of the server that it was copied from.
  */
 export function remoteVolumeHost(
   { volumeHost: address, volumeHostKey: keyFile }: Settings,
@@ -49,28 +49,31 @@ export function remoteVolumeHost(
   { log, clock }: Pick<JoinedApiProcess, 'log' | 'clock'>,
 ) {
   if (address === null) return undefined;
-  // While a change of the setting awaits the custodians' approval, this is not the address whose key was
-  // fetched last.
+  // The address in force. If a change of the setting still awaits approval by the custodians, the most
+  // recently fetched pre-shared key belongs to another address.
   const approvedAddress = addressText(address);
   const identity = Promise.withResolvers<string>();
   const warn = (event: string, facts: Readonly<Record<string, unknown>>) => log.warn(event, facts);
-  // The key is read only for a new connection, so this is the id of the present connection's key.
+  // The pre-shared key is read only for a new connection, so this is the id of the present connection's key.
   let keyId = '';
   async function readKey(): Promise<Buffer> {
     const key = await readPresharedKey(keyFile, VOLUME_HOST, approvedAddress);
     keyId = presharedKeyId(key);
     return key;
   }
+  /** Enrolls the host when it has connected, and records which pre-shared key it used. */
   async function admit(id: string, name: string): Promise<void> {
     const usedKey = keyId;
     await enrollVolumeHost(rows, id, name, clock.now());
-    // Volumes must not wait for this record. Each ping tries again.
+    // A failure to record the key is only logged, because it must not block the volumes. Each ping tries
+    // again.
     await recordHostKey(rows, usedKey).catch((error: unknown) =>
       warn('volume-machine-key-not-recorded', { error }),
     );
   }
   const remote = new RemoteHost({ kind: VOLUME_HOST, address, readKey, warn });
   const dial = async (): Promise<void> => remote.dial(client, await identity.promise, commits);
+  // Connect with `outsideTerm`, so that the connection does not depend on this node being the leader.
   const client: VolumeClient = new VolumeClient(() => void outsideTerm(dial), {
     machine: address.host,
     admit: (id) => admit(id, address.host),
@@ -86,8 +89,8 @@ export function remoteVolumeHost(
 }
 
 /**
- * Chooses the volume host, and closes both kinds of client with the API process. They connect once
- * `openHosts` is called.
+ * Chooses the volume host, and arranges for the clients of the HSM hosts and the volume host to close with
+ * the API process. The clients connect once `openHosts` is called.
  */
 export function useHosts(
   { closing, membership }: JoinedApiProcess,

@@ -1,5 +1,7 @@
 /**
- * Starts the listeners: the API on its port, and the operator's service on its socket. Both use one pipeline.
+ * Starts the listeners: the API on its port, and the operator's service on its socket. Both use one request
+ * pipeline. This file also starts the optional listeners: the web console, the metrics and the external key
+ * store (XKS) proxy.
  */
 
 import type { Region } from '../../base/ids.ts';
@@ -44,11 +46,13 @@ import { startXksListener } from './xks-listener.ts';
 const HEARTBEAT_MS = 5_000;
 const LOOPBACK = ['127.0.0.0/8', '::1'];
 
-/** Resolves when clients can connect and have the files that they need. */
+/** Resolves when clients can connect and their local credentials and profiles are written. */
 export async function startListening(apiProcess: ServingApiProcess): Promise<Listening> {
   const { settings, live, log, closing, rows, engine, events, pipeline, host, membership } = apiProcess;
   const { data, listen } = settings;
   const region = settings.regions[0] ?? HOME_REGION;
+  // Whether the server is in recovery mode, because its database contradicts the audit log. It then skips the
+  // writes of a normal startup.
   const isHeld = apiProcess.freshRows.mode === 'held';
   let endpoint = '';
   let isStarting = true;
@@ -139,7 +143,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   const local = new HttpListener({
     ...common,
     protocols: [new OperatorJson(operator, caller, HOME_REGION)],
-    // An operator who investigates an outage needs its reason at once.
+    // Report a database outage as unreadiness here, so that an operator's command gets the reason at once.
     unready: () => unready() ?? (monitoring.health.isWaitingForDatabase() ? DATABASE_SILENT : undefined),
     unreadyKind: () =>
       monitoring.monitor.unreadyKind() ??
@@ -177,7 +181,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
       for (const listener of [api, webConsole?.listener]) listener?.renewCertificate(tls.current);
     };
     tls.follow(renew);
-    // The files may have changed while the init file was applied.
+    // The certificate files may have changed while the init file was applied.
     renew();
   }
   const caBundle = settings.tls === 'auto' ? authorityPath(data) : undefined;
@@ -194,7 +198,8 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
         log,
       })
       .catch((error: unknown) => {
-        // The refusal is logged, and only a running server can accept the row.
+        // Continue if a database row contradicts the audit log. That is already logged, and the operator can
+        // accept the row only on a running server.
         if (!(error instanceof RefusedRowError)) throw error;
       });
   isStarting = false;
@@ -202,8 +207,8 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
 }
 
 /**
- * Returns the public key of the audit log's checkpoints. A new server has no checkpoint yet. A login works
- * without the key, so a damaged tree does not stop it.
+ * Returns the public key of the audit log's checkpoints. Returns undefined if there is no checkpoint yet, or
+ * if the log's Merkle tree is damaged: `lockholm login` works without the key.
  */
 async function findLogKey({ tree }: ServingApiProcess): Promise<string | undefined> {
   return ((await tree.status()).checkpoint ?? (await tree.confirmed().catch(() => undefined)))?.key;
@@ -240,13 +245,19 @@ function authenticatorOf(apiProcess: ServingApiProcess, ensureAccount: EnsureAcc
     : new SigV4Verifier(parts, policies);
 }
 
-/** Records the settings in force, and writes an audit event for those that await the custodians' approval. */
+/**
+ * Records the settings in force, and writes an audit event for those that await approval by the custodians
+ * (multi-party approval).
+ */
 async function recordSettings(apiProcess: ServingApiProcess, region: Region): Promise<void> {
   await recordInForce(apiProcess, region);
   await apiProcess.custodians.recordHeldBack();
 }
 
-/** Records what the custody report needs later: where the seal is, and the declarations. */
+/**
+ * Records what the custody report needs later: where the seal is, and the operator's declarations of who
+ * controls the server.
+ */
 async function recordInForce(apiProcess: ServingApiProcess, region: Region): Promise<void> {
   const { live, rows, events, sharedSettings } = apiProcess;
   await retryConflicts(async () => {

@@ -89,7 +89,8 @@ const settings = freezeSettings((await supervisor.settings) as unknown as Settin
 const live = new LiveSettings(settings, () => supervisor.reload());
 const isRetrieval = process.argv[2] === RETRIEVAL_ARGUMENT;
 const isDrill = isRetrieval || process.argv[2] === DRILL_ARGUMENT;
-// The log names damaged objects, and a drill reports only counts.
+// A restore drill writes no server log, because the log names damaged objects, and a drill may report only
+// counts.
 const log = new JsonLog(settings.logLevel, (line) => isDrill || process.stderr.write(line));
 const deployment: Deployment =
   settings.store === null ? singleServer(settings, log) : node(settings.store, settings, log);
@@ -101,6 +102,7 @@ const hsmHost = createHsmHosts(
 const stopWatchingSandbox = watchSandbox(live, log, () => void drain(false));
 pairs.onLost = (lane) => supervisor.pairLost(lane);
 
+/** Stops the server after an error that a restart cannot solve. */
 async function halt({ message }: Error): Promise<void> {
   log.error('the node stops', { reason: message });
   await supervisor.refused(message);
@@ -111,8 +113,8 @@ async function halt({ message }: Error): Promise<void> {
 
 /**
  * Ends the process after a database failure. A normal exit would close the database, and SQLite would then
- * checkpoint a log whose state on the disk is unknown. So the process kills itself, and the next one recovers
- * as after any crash.
+ * checkpoint a write-ahead log whose state on the disk is unknown. So the process kills itself, and the next
+ * one recovers as after any crash.
  */
 async function crash({ message }: Error): Promise<void> {
   log.error('the database has failed, so the API process restarts', { reason: message });
@@ -120,6 +122,10 @@ async function crash({ message }: Error): Promise<void> {
   process.kill(process.pid, 'SIGKILL');
 }
 
+/**
+ * Finishes the calls in progress, and exits. `isStop` means that the whole server stops, not only this
+ * process.
+ */
 async function drain(isStop: boolean): Promise<void> {
   // This message too may arrive together with the initial settings.
   await supervisor.settings;
@@ -130,6 +136,10 @@ async function drain(isStop: boolean): Promise<void> {
   process.exit(0);
 }
 
+/**
+ * Runs on a restored copy instead of the listeners: a restore drill, or the reads of `lockholm backup
+ * retrieve`.
+ */
 async function drill(restored: ServingApiProcess): Promise<void> {
   if (!isRetrieval) return (await import('./drill-reads.ts')).readAll(restored, supervisor.drill);
   const { serveReads } = await import('./retrieval-reads.ts');
@@ -158,6 +168,7 @@ try {
   );
   if (apiProcess !== undefined) supervisor.ready(apiProcess.addresses);
 } catch (thrown) {
+  // After exit code 1, the supervisor starts another API process. After FATAL_EXIT, it does not.
   if (thrown instanceof RepairedError) {
     log.warn('the start has repaired damage, and begins again');
     process.exit(1);

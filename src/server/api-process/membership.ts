@@ -1,6 +1,6 @@
 /**
- * The last stage of `Deployment` (deployment.ts): the behavior that differs between a single server and a
- * node of a high-availability cluster once rows can be read.
+ * Defines the behavior that differs between a single server and a node of a high-availability cluster while
+ * the API process runs. deployment.ts defines the differences during the earlier stages of startup.
  */
 
 import type { Call } from '../../base/aws/call.ts';
@@ -30,14 +30,17 @@ export interface Membership {
   /** Whether this is a node of a cluster. It is only passed to the custody report: do not branch on it. */
   readonly isNode: boolean;
   readonly backup: BackupDeployment;
-  /** The address whose certificates the trust list watches, if the database is reached over a network. */
+  /** The address of the PostgreSQL database, whose TLS certificates are monitored. Undefined for SQLite. */
   readonly databaseAddress: PostgresAddress | undefined;
   /** Whether the database keeps deleted rows in places that the server cannot erase. */
   readonly hasHistory: boolean;
   /** The owner name under which jobs are leased. */
   readonly jobOwner: string;
+  /** Shares the state of the leader's background work with the other nodes. */
   readonly heartbeats: Heartbeats;
+  /** Stores the bundles of hashes that make up the audit log's Merkle tree. */
   readonly bundles: BundleStore;
+  /** Describes and publishes the effects of a change to the seal. */
   readonly sealChanges: SealChanges;
   /** The services that cannot run here, by name, each with the condition under which it is refused. */
   readonly refusedServices: ReadonlyMap<string, string>;
@@ -56,12 +59,12 @@ export interface Membership {
   identityForHosts(): Promise<string>;
   /** Starts measuring the database and following its changes, until the API process closes. */
   watchDatabase(): Promise<DatabaseWatch>;
-  /** Writes the files that a restored data folder lacks, from its rows. */
+  /** Writes the files that a restored data folder lacks, from the database. */
   restoreFiles(): Promise<void>;
   /** Records that the restore is complete. */
   endRestore(restore: PendingRestore): Promise<void>;
   /**
-   * Called if the services did not start, so that the next API process can enter recovery mode instead of
+   * Records why the services did not start, so that the next API process can enter recovery mode instead of
    * failing again.
    */
   noteFailedStart(error: unknown): Promise<void>;
@@ -87,8 +90,8 @@ export interface DatabaseWatch {
   /** Reads the commits of other nodes. A single server has no such step, so that its calls await nothing. */
   readonly catchUp: (() => Promise<void>) | undefined;
   /**
-   * Makes calls wait for `store-wait` while the database is unavailable, until the returned function is
-   * called. Startup and shutdown should fail quickly instead.
+   * Makes calls wait for up to the time in the setting `store-wait` while the database is unavailable, until
+   * the returned function is called. Startup and shutdown should fail quickly instead.
    */
   retryDuringOutages(): () => void;
   /** The services' view of the other nodes. */
@@ -96,11 +99,12 @@ export interface DatabaseWatch {
   readonly health: NodeHealth;
   /** What `lockholm status` reports about nodes and their database. */
   readonly facts: Pick<ServerFacts, 'node' | 'database'>;
-  /** The archives of legal orders. */
+  /** Stores the archives of data that is disclosed under legal orders. */
   readonly archives: ArchiveStore;
+  /** Measures the disk space that is available for database rows. */
   readonly rowSpace: ConstructorParameters<typeof RowSpace>[0];
   journalSpace(): FreeSpace;
-  /** Whether the journal's last write failed because a disk of this machine is full. */
+  /** Whether the last write to the audit log failed because a disk of this machine is full. */
   isJournalDiskFull(): boolean;
   /** Returns the space of a database that is not in a folder of this machine, if its size is known. */
   remoteDisks(): readonly DiskSpace[];

@@ -32,7 +32,9 @@ interface Metric {
   readonly read: (source: Source) => Samples;
 }
 
+/** Declares a metric with one label. */
 const by = (label: string, help: string, read: Metric['read']): Metric => ({ help, label, read });
+/** Declares a metric without labels. */
 const single = (help: string, read: (source: Source) => number): Metric => ({
   help,
   label: undefined,
@@ -60,8 +62,10 @@ const largest = (usage: readonly AccountUsage[], measure: (used: AccountUsage) =
     .map((value, i) => [String(i + 1), value] as const);
 
 const STORE_STATES = ['CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'];
+/** The histogram buckets for the duration of calls, in seconds. */
 const BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5, 30];
 
+/** The metrics by name, without the prefix `lockholm_`. */
 const rows: Readonly<Record<string, Metric>> = {
   problem: by('kind', '1 while the server has this problem.', ({ monitor, problems }) =>
     monitor.kinds.flatMap(({ kind, formerKind = kind }) => {
@@ -218,6 +222,7 @@ const rows: Readonly<Record<string, Metric>> = {
 
 /** Starts measuring calls. Returns a function that collects all metrics for one scrape. */
 export function startMetrics(server: MonitoredApiProcess): () => Promise<Registry> {
+  // The metrics that persist between scrapes. All others are created anew for each scrape.
   const lasting = new Registry();
   server.pipeline.onAnswered = observeCalls(lasting);
   new Gauge({
@@ -254,7 +259,7 @@ export function startMetrics(server: MonitoredApiProcess): () => Promise<Registr
 async function inspect({ monitor, host, store, health }: MonitoredApiProcess) {
   return {
     problems: await monitor.inspect(),
-    // An outage of the database is among the problems, which must be reported without a wait.
+    // Skip this query during a database outage, so that the scrape reports the outage without waiting.
     usage: health.isWaitingForDatabase() ? [] : await store.usage().catch(() => []),
     kms: await host.use(kmsService),
     state: {
@@ -285,7 +290,8 @@ function observeCalls(registry: Registry): CallObserver {
   });
   return (bound, ms, error) => {
     const { name: service } = bound.service;
-    // Metrics need no authentication, and a count of ProduceOrder would reveal an order before its notice.
+    // Do not name the operator's operations. Metrics need no authentication, and a count of ProduceOrder
+    // would reveal a legal order before the tenant is notified of it.
     const labels = { service, operation: service === OPERATOR_SERVICE ? 'any' : bound.operation.name };
     durations.observe(labels, ms / 1000);
     if (error !== undefined) errors.inc({ ...labels, code: error.code, fault: error.fault });

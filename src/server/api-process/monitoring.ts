@@ -20,7 +20,8 @@ interface Monitored extends ServingApiProcess, Pick<WatchedServer, 'trust' | 'is
 /** Starts watching for problems. It runs with or without `--admin-listen`. */
 export function startMonitoring(apiProcess: Monitored): MonitoredApiProcess {
   const { settings, log, closing, databaseWatch } = apiProcess;
-  // The folders may be on different disks. Failed journal writes reveal only one of them.
+  // Watch both folders, because they may be on different disks. A failed write to the audit log reveals only
+  // that its own disk is full.
   const disks = new DiskSpaceMonitor([
     { folder: settings.data, name: 'database' },
     {
@@ -36,8 +37,8 @@ export function startMonitoring(apiProcess: Monitored): MonitoredApiProcess {
   closing.defer(() => failures.flush());
   const gauges = diskGauges(apiProcess);
   const refreshDisks = async () => void (await Promise.all(gauges.map((gauge) => gauge.refresh())));
-  // The monitor's inspection also measures the disks, but fails before that step if the database does not
-  // answer.
+  // Measure the disks on a timer. The monitor's inspection also measures the disks, but fails before that
+  // step if the database does not answer.
   closing.defer(repeat(MEASURE_MS, refreshDisks));
   const watched = {
     ...apiProcess,

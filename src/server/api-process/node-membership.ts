@@ -52,6 +52,7 @@ export interface NodeStart {
   readonly backup: Promise<Backup | undefined>;
 }
 
+/** What a node has once it has registered itself in the database. */
 interface Announced {
   readonly election: Election;
   readonly heartbeats: Heartbeats;
@@ -59,9 +60,11 @@ interface Announced {
   recordHost(): Promise<void>;
 }
 
+/** Describes to the operator what a change of the seal does on a node. */
 const ONLY_WRITTEN =
   'Write the changed seal to the data folder of this node. It takes effect when the nodes are started with it.';
 
+/** Joins the cluster. From then on, this node sends heartbeats and may become the leader. */
 export async function joinNodes(
   apiProcess: OpenApiProcess,
   { url, postgres, gap, backup }: NodeStart,
@@ -76,8 +79,8 @@ export async function joinNodes(
     backup: nodeBackup,
     databaseAddress: parsePostgresUrl(url),
     hasHistory: true,
-    // A former leader can no longer commit, so a new one takes over its jobs without waiting for their
-    // leases.
+    // All leaders lease jobs under one name. A former leader can no longer commit, so a new leader takes over
+    // its jobs without waiting for their leases.
     jobOwner: 'leader',
     heartbeats,
     bundles: bundlesInDatabase(postgres.database),
@@ -107,6 +110,7 @@ export async function joinNodes(
     watchDatabase: () => watchPostgres(apiProcess, postgres, election),
     endRestore: (restore) => endRestore(restore, settings.data, postgres.database),
     async noteFailedStart(error) {
+      // If the database is older than the backup repository, record that the nodes must enter recovery mode.
       if (error instanceof RolledBackError)
         await recoveryModeForRepository(postgres.database, error.newestPoint.number);
       else if (error instanceof OutdatedError && apiProcess.domain.inForce.rulesSerial > 0) {
@@ -119,12 +123,12 @@ export async function joinNodes(
     reserveStartSpace: () => undefined,
     prepareClients: async () => undefined,
     checkCall: (call) => requireCorrectClock(call, election),
-    // A node records each change to a key or a permission in its history before it acknowledges one, so that
-    // a failover cannot undo it unnoticed.
+    // A node records each change to a key or a permission in its history (a local record of the database's
+    // progress) before it acknowledges the change, so that a failover cannot undo it unnoticed.
     beforeAnswer(call) {
       const saving = commits.beforeAnswer(call);
       if (!history.isUndecided || !mayHaveChanged(call, tables)) return saving;
-      // Both wait for the repository, and their deadlines must not add up.
+      // Run both concurrently: each waits for the backup repository, and their timeouts must not add up.
       return Promise.all([saving, history.decide()]).then(() => undefined);
     },
   };

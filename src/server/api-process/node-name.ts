@@ -7,10 +7,11 @@ import { DataFolderError } from '../../base/files/data-folder.ts';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
 
 export const newNodeName = (): string => `node-${randomUUID()}`;
+/** The format of a valid node name. */
 const FORM = /^node-[0-9a-f-]{16,36}$/;
 
 /**
- * Returns this node's permanent name in the journal. The first start creates it and stores it in the data
+ * Returns this node's permanent name in the audit log. The first startup creates it and stores it in the data
  * folder.
  */
 export async function nodeName(data: string): Promise<string> {
@@ -18,7 +19,8 @@ export async function nodeName(data: string): Promise<string> {
   const name = (await readFileIfExists(path))?.trim();
   if (name === undefined) {
     const made = newNodeName();
-    // The name must be the last file of a new folder (preflight.ts).
+    // Create the audit log's folder first. The startup checks (preflight.ts) rely on the name being the last
+    // file that a new data folder gets.
     await mkdir(journalPath(data), { recursive: true, mode: 0o700 });
     await replaceFileDurably(path, `${made}\n`, 0o600);
     return made;

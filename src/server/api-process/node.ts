@@ -29,7 +29,8 @@ import { importRestoredLog } from './restored-log.ts';
 
 export function node(url: string, settings: Settings, log: Log): Deployment {
   return {
-    // A node keeps nothing on its disk, so it must not start a host, even if the rows name HSMs or volumes.
+    // A node keeps nothing on its disk, so it must not start a host, even if the database lists HSMs or
+    // volumes.
     localHsmHosts: () => [],
     requestLocalVolumeHost: () => undefined,
     awaitDatabase: (wasServing) => waitForDatabase(url, settings, wasServing, log),
@@ -46,8 +47,10 @@ async function openPostgres(
 ): Promise<OpenDatabase> {
   const { data } = settings;
   const postgres = closing.adopt(await connectToPostgres(url, settings, log), (open) => open.close());
-  // The generation of the seal is known only once the domain state is loaded.
+  // The generation identifies the seal across rotations. It is known only once the engines have loaded their
+  // keys.
   let sealGeneration: number | undefined;
+  // A loss of audit events that the startup check has found, and that has yet to be recorded.
   let gap: Gap | null = null;
   const rotating: RotatingNode = {
     postgres,
@@ -73,7 +76,7 @@ async function openPostgres(
     },
     fenceSeal: rotating.fenceSeal,
     async importRestoredLog(apiProcess) {
-      // A node reads only the files of the restore that has filled its database.
+      // Import the audit log from the data folder only if a restore has just written it there.
       if (!apiProcess.isRestored || !existsSync(journalPath(data))) return;
       await importRestoredLog(apiProcess, bundlesInDatabase(postgres.database));
       await rm(nodePath(data), { force: true });

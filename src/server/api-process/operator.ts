@@ -16,7 +16,10 @@ import { kmsService } from '../services/kms/index.ts';
 import { s3Service } from '../services/s3/index.ts';
 import type { MonitoredApiProcess } from './stages.ts';
 
-/** The URLs of the API and of `--admin-listen`. The first is known once the server listens. */
+/**
+ * The URLs of the API and of `--admin-listen`, and the default Region. The API's URL is known only once the
+ * server listens.
+ */
 type Endpoints = Pick<ServerFacts, 'endpoint' | 'remoteEndpoint' | 'adminEndpoint' | 'region'>;
 
 export async function startOperator(apiProcess: MonitoredApiProcess, endpoints: Endpoints): Promise<Service> {

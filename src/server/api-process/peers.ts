@@ -2,10 +2,10 @@
  * Checks whether another node can reach the database while this node cannot.
  *
  * A load balancer with one health check, such as a Service of Kubernetes, cannot compare nodes. If a node
- * turned unready whenever it waits, a failover would remove all of them. If a node never turned unready, one
- * that alone has lost its connection would keep getting calls. So a waiting node asks the admin listeners of
- * `--admin-peers`. Their answers are not authenticated, and decide only this node's readiness while it cannot
- * answer any call.
+ * turned unready whenever it waits for the database, a failover would remove all nodes. If a node never
+ * turned unready, a node that alone has lost its connection would keep getting calls. So a waiting node asks
+ * the admin listeners of `--admin-peers`. Their answers are not authenticated, and decide only this node's
+ * readiness while it cannot answer any call.
  */
 
 import { lookup } from 'node:dns/promises';
@@ -17,7 +17,10 @@ import { hostAndPort } from '../startup/endpoint.ts';
 
 /** The probe URL. A node that is waiting for the database answers it without asking its own peers. */
 export const WAITING_PROBE = '/readyz?waiting=404';
-/** A slow name server must not make the load balancer's probe time out, because that counts as unready. */
+/**
+ * The timeout for asking the other nodes. A slow name server must not make the load balancer's probe time
+ * out, because that counts as unready.
+ */
 const ASK_MS = 1000;
 
 /**

@@ -27,11 +27,12 @@ export async function openPipeline(
   const databaseWatch = await membership.watchDatabase();
   const budget = new JournalBudget({
     bytesPerDay: () => live.current.auditBudget,
-    // Each node sees only its part of a flood, so it counts only its part of the space.
+    // Divide the free space among the nodes, because each node sees only its share of a flood of calls.
     freeBytes: () => databaseWatch.journalSpace().bytes / (membership.countAlive() || 1),
     clock,
     log,
   });
+  // The ledger tracks what each account stores, and enforces its limits.
   const ledger = new Ledger({
     store: apiProcess.store,
     rows,
@@ -53,17 +54,19 @@ export async function openPipeline(
     log,
     beforeResolve(call) {
       handOver.check(call);
+      // `held` is recovery mode: the database contradicts the audit log.
       if (freshRows.mode === 'held') requireAllowedInRecoveryMode(call);
       membership.checkCall(call);
       return suspension.check(call);
     },
-    // Jobs and init files have no credential. A service that calls for a user passes on the user's
-    // credential.
+    // Skip the check for internal calls without a credential, such as those of jobs and init files. A service
+    // that calls for a user passes on the user's credential.
     checkCredential: ({ isInternal, caller, record }) =>
       isInternal && caller.accessKeyId === undefined
         ? undefined
         : checkCredential(credentials, caller, record.owners),
-    // A call that began before a hand-over may have committed after the last recovery point.
+    // Check again for a hand-over (a planned move to another server). A call that began before the hand-over
+    // may have committed after the last recovery point.
     beforeAnswer: (call) =>
       membership.beforeAnswer(call)?.then(() => handOver.check(call)) ?? handOver.check(call),
     clientOf: clientOf(addressMatcher(settings.trustedProxies)),

@@ -49,8 +49,9 @@ export async function connectToPostgres(url: string, settings: Settings, log: Lo
 
 /**
  * Whether a node should retry after this startup error. A node that has served retries after every outage,
- * because after an exit it might have to be unsealed again. A node that has never served exits if the
- * database refuses it, for example for a wrong password, because its settings may be wrong.
+ * because after an exit it might have to be unsealed again. `wasReady` is true for such a node. A node that
+ * has never served exits if the database refuses it, for example for a wrong password, because its settings
+ * may be wrong.
  */
 export const isWorthWaiting = (error: unknown, wasReady: boolean): boolean =>
   wasReady ? isOutage(error) : isDatabaseDown(error);
@@ -64,6 +65,7 @@ export async function waitForDatabase(
 ): Promise<void> {
   const { Database } = await import('../platform/database/postgres/database.ts');
   using waiting = waitingFor(AWAITS_DATABASE, settings, log);
+  // The query raises an error if the database is a standby.
   const ask = () =>
     connectToStore(url, settings.storePasswordFile, (address) => {
       const database = new Database(address);
@@ -82,7 +84,10 @@ export async function waitForDatabase(
   }
 }
 
-/** Waits until another node has completed the restore of the database. Rejects like `awaitsRestore`. */
+/**
+ * Waits until another node has completed the restore of the database. Errors of `awaitsRestore` are passed
+ * on.
+ */
 export async function waitForRestore(
   database: PostgresStore['database'] | undefined,
   settings: Settings,

@@ -1,6 +1,7 @@
 /**
- * Recounts the usage ledger (the rows and bytes of each account and bucket) in the background. That happens
- * automatically after an upgrade or a restore, and when the stored counts are found damaged.
+ * Recounts the usage ledger (the number of database rows and bytes of each account and bucket) in the
+ * background. That happens automatically after an upgrade or a restore, and when the stored counts are found
+ * damaged.
  */
 
 import type { Log } from '../../base/log.ts';
@@ -22,8 +23,9 @@ const RETRY_MS = 60_000;
 const CHECK_MS = 3_600_000;
 
 /**
- * Counts the rows if that is due, and again whenever a reader finds the tallies of a bucket unusable. It
- * resolves once the server need not wait any longer, and never rejects: a full disk must not stop the start.
+ * Counts the rows if that is due, and again whenever a reader finds the tallies (stored counts) of a bucket
+ * unusable. The promise resolves once the server need not wait any longer, and never rejects: a full disk
+ * must not stop the start.
  */
 export function startCounting(parts: CountingParts, rowsBeforeServing = ROWS_BEFORE_SERVING): Promise<void> {
   const { store, rows, tables, log, closing } = parts;
@@ -54,8 +56,9 @@ export function startCounting(parts: CountingParts, rowsBeforeServing = ROWS_BEF
   });
   rows.onUnknownTallies((bucket) =>
     run(async (recountParts) => {
-      // A bucket that was deleted during a query has no tallies either. If it has been created again, the
-      // second reading is good. A tenant could otherwise cause recounts at will.
+      // A bucket that was deleted during a query has no tallies either, so read the bucket and its tallies
+      // again. Recount only if the same bucket still exists and still lacks them. A tenant could otherwise
+      // cause recounts at will.
       const before = await rows.get(bucketTable, bucket);
       if (before === undefined || (await rows.tallies(bucket)) !== undefined) return;
       if ((await rows.get(bucketTable, bucket))?.mac !== before.mac) return;
@@ -63,7 +66,7 @@ export function startCounting(parts: CountingParts, rowsBeforeServing = ROWS_BEF
       await repairTallies(recountParts);
     }),
   );
-  // Garbage collection waits for the counts, so a count that has failed is retried.
+  // Retry a failed count every hour, because garbage collection waits for the counts.
   closing.defer(repeat(CHECK_MS, () => run(countIfNew), { startsNow: true }));
   return mayServe.promise;
 }

@@ -1,7 +1,7 @@
 /**
- * Recovery mode, which the API process enters if its data was rolled back. The process then serves no client
- * and writes nothing. It only reports the reason to health probes and operator commands, until `lockholm
- * recover` resolves the problem.
+ * Recovery mode, which the API process enters if its data was rolled back to an earlier state. The process
+ * then serves no client and writes nothing. It only reports the reason to health probes and operator
+ * commands, until `lockholm recover` resolves the problem.
  */
 
 import { once } from 'node:events';
@@ -54,11 +54,12 @@ export function recoveryModeApiProcess({ data, adminListen }: Settings, log: Log
 }
 
 /**
- * Keeps a single server that is behind its repository in recovery mode. Resolves when `lockholm recover` has
- * prepared the replacement data, or has decided to keep the present data.
+ * Keeps a single server whose data is older than its backup repository in recovery mode. Resolves when
+ * `lockholm recover` has prepared the replacement data, or has decided to keep the present data.
  */
 export async function enterRecoveryMode(error: RolledBackError, settings: Settings, log: Log): Promise<void> {
   await using held = recoveryModeApiProcess(settings, log);
+  // The recovery point to which `lockholm recover` can roll the server forward.
   const forward = { repository: settings.backup ?? '', point: error.newestPoint.hash };
   await held.show({ reason: error.message, isNode: false, forward, hasBucket: settings.objects !== null });
   while (!isReplacing(settings.data) && !existsSync(pendingRestorePath(settings.data))) await delay(POLL_MS);

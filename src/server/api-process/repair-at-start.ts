@@ -1,6 +1,6 @@
 /**
- * Handles a startup that has failed because of damaged rows: repairs the rows from the backup, so that the
- * next start can succeed.
+ * Handles a startup that has failed because of damaged database rows: repairs the rows from the backup, so
+ * that the next start can succeed.
  */
 
 import { messageOf } from '../../base/errors.ts';
@@ -34,11 +34,13 @@ export async function repairAfter(
   error: unknown,
   apiProcess: Opening & StoreAndJournal & Engines,
 ): Promise<unknown> {
-  // The check below reads the whole database, which is pointless if a port is merely in use.
+  // Skip the integrity check below. It reads the whole database, which is pointless if a port is merely in
+  // use.
   if (error instanceof ListenError) return error;
   const remaining = await repairRows(error, apiProcess);
   if (remaining instanceof RepairedError || remaining instanceof RolledBackError) return remaining;
-  // Rows that corruption hides can cause any startup error, whose advice would then be wrong.
+  // Check the database for corruption. Corruption can hide rows and so cause any startup error, whose own
+  // advice would then be wrong.
   await apiProcess.store.verify().catch(() => undefined);
   const corruption = describeCorruption(apiProcess);
   if (corruption === undefined) return error;

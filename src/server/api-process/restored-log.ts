@@ -17,10 +17,11 @@ export interface ImportingApiProcess extends StartContext {
   readonly journalStore: JournalStore;
   readonly rows: Rows;
   readonly authenticator: LogAuthenticator;
-  /** Set after a restore, which MUST have been verified. */
+  /** Whether the data folder has just been restored. The caller MUST have verified the restore. */
   readonly isRestored: boolean;
 }
 
+/** Opens the audit log's Merkle tree, or returns undefined if there is no usable tree. */
 async function openTree(rows: Pick<Rows, 'get'>, store: BundleStore): Promise<Leaves | undefined> {
   const record = (await rows.get(treeTable, TREE_ROW))?.value;
   if (record === undefined || record.isAbandoned) return undefined;
@@ -32,7 +33,9 @@ async function openTree(rows: Pick<Rows, 'get'>, store: BundleStore): Promise<Le
   };
 }
 
-/** Moves the journal that a restore has left into the journal's store. */
+/**
+ * Moves the restored audit log from the data folder into `journalStore`, where the running server keeps it.
+ */
 export async function importRestoredLog(
   apiProcess: ImportingApiProcess,
   bundles: BundleStore,

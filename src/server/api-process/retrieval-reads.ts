@@ -1,7 +1,8 @@
 /**
- * The API process's part of `lockholm backup retrieve`. It serves S3 read requests on a Unix socket in the
- * restored copy. The socket needs no authentication: only the server's user and root can enter its folder,
- * and they can use the operator's socket too.
+ * The API process's part of `lockholm backup retrieve`. That command restores a private copy of the server,
+ * and copies objects out of it. This file serves S3 read requests on a Unix socket in the copy's data folder.
+ * The socket needs no authentication: only the server's user and root can enter its folder, and they can use
+ * the operator's socket too.
  */
 
 import { once } from 'node:events';
@@ -24,6 +25,7 @@ import type { ServingApiProcess } from './stages.ts';
 
 /** Calls `onListening`, and serves until the process ends. */
 export async function serveReads(apiProcess: ServingApiProcess, onListening: () => void): Promise<void> {
+  // Reuse the code that decrypts data keys for legal orders, which works without a tenant's credentials.
   const keys = new LegalOrderKeys(await apiProcess.host.use(kmsService), apiProcess.clock);
   const read = restoredReads((await apiProcess.host.use(s3Service)).s3, {
     dataKeys: dataKeysOf(async (given) => (await keys.decrypt(ownerOf(given.KeyId), given)).plaintext),
@@ -40,12 +42,13 @@ export async function serveReads(apiProcess: ServingApiProcess, onListening: () 
       .then((answer) => send(answer, response))
       .catch(() => response.destroy());
   });
-  // The whole path could be too long for a socket.
+  // Listen on a relative path, because the absolute path could be too long for a socket.
   process.chdir(apiProcess.settings.data);
   server.listen(RETRIEVAL_SOCKET, onListening);
   await once(server, 'close');
 }
 
+/** Returns a placeholder for the API call that S3's code expects. It cannot commit. */
 function readingCall(time: number): S3Call {
   const commit = () => Promise.reject(new TypeError('a retrieval only reads its copy'));
   return {

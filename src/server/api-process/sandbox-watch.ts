@@ -1,9 +1,9 @@
 /**
  * Restarts the API process when its sandbox no longer covers the paths in its settings.
  *
- * Landlock rules are bound to inodes, and can never be widened. So they miss a disk that is mounted or
- * remounted later, a folder that is replaced, and a folder that a reload adds. When the sandbox refuses such
- * a path, the process exits, and the supervisor starts a new one with fresh rules.
+ * The sandbox uses Linux's Landlock, whose rules are bound to inodes, and can never be widened. So they miss
+ * a disk that is mounted or remounted later, a folder that is replaced, and a folder that a reload adds. When
+ * the sandbox refuses such a path, the process exits, and the supervisor starts a new one with fresh rules.
  */
 import type { Log } from '../../base/log.ts';
 import { ownConfinement } from '../../base/processes/confined.ts';
@@ -16,6 +16,8 @@ const POLL_MS = 2000;
 /** Calls `restart` once if fresh rules would help. Returns a function that ends the watch. */
 export function watchSandbox(live: LiveSettings, log: Log, restart: () => void): () => void {
   if (ownConfinement === undefined) return () => undefined;
+  // `abi` is the kernel's Landlock version. `refused` lists the paths that were already inaccessible when the
+  // sandbox was set up, for which a restart would not help.
   const { abi, refused } = ownConfinement;
   if (abi === 0) {
     log.warn(

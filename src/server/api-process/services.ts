@@ -1,6 +1,11 @@
 /**
  * The fourth stage of startup (api-process.ts): starts the AWS services and the other subsystems, such as the
- * backup, the scrub and the background jobs, and connects them to each other.
+ * backup, the scrub (which finds and repairs damaged data) and the background jobs, and connects them to each
+ * other.
+ *
+ * `Suspension` tracks which accounts may not be served. `Activation` delays background work and connections
+ * to other machines until the server is active: a restored server is active only once the operator promotes
+ * it.
  */
 
 import { erasureFailedPath } from '../../base/files/data-files.ts';
@@ -100,25 +105,29 @@ export async function startServices(
   );
   activation.whileLeading(base.tree.lead);
   activation.whileLeading(backup.fillReplacementHosts);
-  // No jobs run on a restored server or in recovery mode, so read the clock here. Otherwise a clock jump
-  // before the server goes live would count as downtime.
+  // No jobs run on a restored server or in recovery mode, so let the clock guard record the time here.
+  // Otherwise a clock jump before the server goes live would count as downtime.
   if (suspension.isDrill() || freshRows.mode === 'held') await base.guard.check(apiProcess.clock.now());
-  // From here on the server acts on what it reads, so a row that contradicts the audit log is an error.
+  // From here on the server acts on what it reads, so a database row that contradicts the audit log is an
+  // error.
   if (freshRows.mode === 'starting') freshRows.mode = 'serving';
   await activation.begin(outside, membership.backup);
-  // New key material is refused until the backup has started, so the renewal cannot come earlier.
+  // New key material is refused until the backup has started, so the renewal of the server's secrets cannot
+  // come earlier.
   const renewal = { ...base, subsystems };
   if (activation.isActive) await renewSecrets(renewal);
   activation.whileLeading(retryRenewal(renewal));
   return { ...base, host, others, backups, scrub };
 }
 
+/** Returns the rules for deleting old entries of the audit log. */
 function retentionRules(base: Base, backup: BoundBackup): RetentionRules {
   const { live, clock, guard, suspension, handOver, freshRows, tree } = base;
   const isPaused = async (): Promise<boolean> =>
     suspension.isAnySuspended() ||
     handOver.isPaused ||
-    // The journal was opened with the given retention, before the approved or shared one was known.
+    // The audit log was opened with this process's own retention setting, before the value that the
+    // custodians have approved or the nodes share was known.
     live.own.auditRetentionDays !== live.current.auditRetentionDays ||
     (await guard.check(clock.now())) !== undefined;
   return {
@@ -163,14 +172,16 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
     pipeline,
     refused: membership.refusedServices,
   });
-  // A restore needs these two services, and the others must not see its rows before it is complete.
+  // Start only KMS and CloudHSM first. A restore needs these two, and the other services must not see the
+  // restored rows before the restore is complete.
   await host.use(kmsService);
   const { clusterImages: clusters } = await host.use(cloudHsmService);
   if (restore !== undefined) {
     if (!restore.isStolen) await membership.restoreFiles();
     const domainKeys = base.domain.inForce.keys.map(({ id }) => id);
     await finishRestore(restore, { ...events, rows, clusters, volumeHost: base.volumeHost, domainKeys });
-    // A server that keeps its own data may have been handed over, and would then refuse its promotion.
+    // Clear any hand-over (a planned move to another server). A server that was recovered with its own data
+    // may still have that record, and would then refuse to be promoted.
     const { record } = base.handOver;
     if (record !== undefined && base.handOver.isPaused) {
       await base.guard.recordTimeOff(record.began, base.clock.now());
@@ -185,6 +196,7 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
   return host;
 }
 
+/** Collects the components that every service may use. */
 function platformOf(
   base: Base,
   { mayRemove, isCompared, onReady, whileLeading }: Activation,

@@ -36,9 +36,13 @@ import { enterRecoveryMode } from './recovery-mode.ts';
 import { importRestoredLog } from './restored-log.ts';
 import type { OpenApiProcess } from './stages.ts';
 
+/** The message for the server log and for health probes while an upgrade rebuilds the database. */
 const REBUILDING = 'the database is being rebuilt';
 
-/** A larger database is not checked after a start, but only by the scrub and before data is deleted. */
+/**
+ * The size limit for the integrity check after startup. A larger database is checked only by the scrub (the
+ * periodic search for damage) and before data is deleted.
+ */
 const CHECKED_AT_START_BYTES = 128 * 1024 * 1024;
 
 const DISK_FAILING = 'the database cannot be recovered until its disk accepts writes';
@@ -57,7 +61,8 @@ export function singleServer(settings: Settings, log: Log): Deployment {
     },
     isWorthRetrying: (error, wasServing) => wasServing && isDiskFailure(error),
     hold(error, wasServing, halt) {
-      // The hosts of a server that has served still have its files open.
+      // A server that has served clients must stop before it enters recovery mode, because its HSM host and
+      // volume host still have its files open.
       if (wasServing) return halt(new Error(`${error.message} Start it again, and run: lockholm recover`));
       return enterRecoveryMode(error, settings, log);
     },
@@ -71,8 +76,9 @@ const isDiskFailure = (error: unknown): boolean =>
     : error instanceof Error && isDiskFailure(error.cause);
 
 /**
- * Opens the store of a server that has already served. While the disk fails, the server is alive but not
- * ready. Ending it instead would not repair the disk, and the operator might have to unseal it again.
+ * Opens the database after a restart of the API process, and retries until the disk works. While the disk
+ * fails, the server is alive but not ready. Ending it instead would not repair the disk, and the operator
+ * might have to unseal it again.
  */
 async function reopenStore({ settings: { data, adminListen }, log }: StartContext): Promise<SqliteStore> {
   using probes = new DisposableStack();
@@ -90,8 +96,8 @@ async function reopenStore({ settings: { data, adminListen }, log }: StartContex
 }
 
 /**
- * Opens the store. While an upgrade copies it, the server logs the progress, and is alive but not ready, so
- * that a failing probe does not restart it.
+ * Opens the database. While an upgrade rebuilds the file, the server logs the progress, and is alive but not
+ * ready, so that a failing probe does not restart it.
  */
 async function openStore({ settings: { data, adminListen }, log }: StartContext): Promise<SqliteStore> {
   let reason = REBUILDING;
@@ -112,6 +118,7 @@ async function openStore({ settings: { data, adminListen }, log }: StartContext)
 async function openFolder(context: StartContext, isRestart: boolean): Promise<OpenDatabase> {
   const { settings, log, closing } = context;
   const { data } = settings;
+  // Move in the replacement data, if `lockholm recover` has prepared any.
   await replaceData(data);
   const sqlite = closing.adopt(await (isRestart ? reopenStore(context) : openStore(context)), (open) =>
     open.close(),
@@ -153,7 +160,7 @@ async function openFolder(context: StartContext, isRestart: boolean): Promise<Op
 function checkInBackground(sqlite: SqliteStore, { settings, log }: StartContext): void {
   if (statSync(storePath(settings.data)).size > CHECKED_AT_START_BYTES) return;
   sqlite.verify().catch((error: unknown) => {
-    // The scrub reports a check that cannot run.
+    // Log only corruption. If the check cannot run at all, the scrub reports that.
     if (isCorruption(error))
       log.error('the database is corrupt', { cause: error.message, advice: 'run lockholm status' });
   });
@@ -175,8 +182,8 @@ function soleMembership(apiProcess: OpenApiProcess, sqlite: SqliteStore): Member
     backedUp: done,
     countAlive: () => 1,
     exclusively: (_lock, work) => work(),
-    // A server that was restored from a cluster stores its volumes locally, even if its custodians have
-    // approved a host.
+    // A server that was restored from a high-availability cluster stores its volumes locally, even if the
+    // cluster's approved settings name a remote volume host.
     linkHosts: (hsmHost, volumeHost) => ({
       volumeHost,
       open: (identity) => hsmHost.open(identity, undefined),

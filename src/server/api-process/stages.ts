@@ -1,6 +1,9 @@
 /**
  * The types of the components that exist after each stage of the API process's startup. api-process.ts runs
  * the stages in the order of this file.
+ *
+ * The *journal* stores the audit log. The *domain state* lists the domain keys, which encrypt all stored
+ * keys. *Custodians* are the people who must jointly approve sensitive operations and settings.
  */
 
 import type { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
@@ -61,11 +64,15 @@ export interface Opening extends StartContext {
   readonly started: number;
 }
 
-/** The result of `openStoreAndJournal`. No engine is connected yet, so no row can be verified. */
+/**
+ * The result of `openStoreAndJournal`. No engine is connected yet, so the MACs of database rows cannot be
+ * verified.
+ */
 export interface StoreAndJournal {
   /** The database with the wrappers that store-and-journal.ts lists. */
   readonly store: Store;
   readonly tables: Tables;
+  /** Detects outdated database rows, by comparing them with the audit log. */
   readonly freshRows: FreshRows;
   /** Tracks which commits are not in the backup repository yet. */
   readonly commits: CommitTracker;
@@ -79,6 +86,7 @@ export interface StoreAndJournal {
   /** Writes the audit events for the server's own actions. */
   readonly events: EventParts & { readonly journal: BlockJournal; readonly region: Region };
   readonly retention: JournalRetention;
+  /** This node's record of how far the database had advanced, which reveals lost commits. */
   readonly historyFile: HistoryFile;
 }
 
@@ -90,10 +98,10 @@ export interface Engines {
   readonly loaded: { domain?: Domain };
 }
 
-/** The settings that all members must agree on. */
+/** The settings that all nodes of a high-availability cluster must agree on. */
 export interface CommonSettings
   extends Pick<SharedSettings, 'attestationRoots' | 'differing' | 'publish' | 'load'> {
-  /** A condition for commits that depend on them, if another member can change them. */
+  /** A condition for commits that depend on these settings, if another node can change them. */
   readonly unchanged: SharedSettings['unchanged'] | undefined;
 }
 
@@ -125,7 +133,7 @@ export interface JoinedApiProcess extends OpenApiProcess {
 export interface Hosts {
   readonly hsmHost: HsmHosts;
   readonly volumeHost: VolumeClient;
-  /** Connects both. A restored server does so only once it is promoted. */
+  /** Connects to both hosts. A restored server does so only once it is promoted. */
   openHosts(identity: string): void;
 }
 
@@ -135,21 +143,27 @@ export interface Hosts {
 export interface CallPath {
   readonly pipeline: Pipeline;
   readonly authorizer: Authorizer;
+  /** Limits how much each caller writes to the audit log. */
   readonly budget: JournalBudget;
+  /** Enforces the accounts' storage limits. */
   readonly ledger: Ledger;
   readonly databaseWatch: DatabaseWatch;
 }
 
 /** The result of `openBase`: everything that services and other subsystems share. */
 export interface Base extends JoinedApiProcess, Hosts, CallPath {
+  /** Tracks which accounts are suspended. */
   readonly suspension: Suspension;
+  /** The state of a planned move to another server. */
   readonly handOver: HandOver;
   /** Whether the account's scheduled actions must wait, because the account could not cancel them. */
   readonly isSuspended: (account: string) => boolean;
   readonly erase: Eraser['erase'];
   readonly erasureProblem: Eraser['problem'];
+  /** Delays scheduled actions after the clock has jumped. */
   readonly guard: ClockGuard;
   readonly deletionGuard: DeletionGuard;
+  /** The audit log's Merkle tree. */
   readonly tree: ServerTree;
   /** Records in the tree that entries of the journal expire. */
   readonly announceExpiry: RetentionRules['announce'];
@@ -158,10 +172,12 @@ export interface Base extends JoinedApiProcess, Hosts, CallPath {
 
 /** The result of `startServices`. Everything runs, but no client can connect yet. */
 export interface ServingApiProcess extends Base {
+  /** Holds the running AWS services. */
   readonly host: ServiceHost;
   /** The subsystems that are not services. */
   readonly others: readonly RunningSubsystem[];
   readonly backups: BoundBackup & Pick<BackupParts, 'goLive'>;
+  /** The background check that finds and repairs damaged data. */
   readonly scrub: Scrub;
 }
 

@@ -2,10 +2,12 @@
  * The first stage of startup (api-process.ts): opens the database and the journal, which stores the audit
  * log. It needs no engine.
  *
- * On its way from `Rows` to the database, a commit passes these wrappers of the store, in this order:
- * 1. `guardTokens`, which the next step adds, refuses a wrapped key (token) under a replaced domain key.
- * 2. `FreshRows` adds the new states of the rows that authorization depends on to the commit's event.
- * 3. `fenceCommits`, on a node, makes background work require the leader's term.
+ * The `Store` interface gives access to the database. Each commit passes these wrappers of the store, in this
+ * order:
+ * 1. `guardTokens`, which the next stage adds, refuses an encrypted key (token) if the key that encrypts it
+ *    has been replaced.
+ * 2. `FreshRows` adds hashes of the changed rows that authorization depends on to the commit's audit event.
+ * 3. `fenceCommits`, on a node, refuses the commits of background work if the node is no longer the leader.
  * 4. `fenceSeal`, on a node, requires that the node's seal has not been rotated.
  * 5. `CommitTracker` records in the store's `Backlog` what the backup repository does not have yet.
  * 6. `journalCommits` writes the events to the journal in the same transaction.

@@ -1,6 +1,7 @@
 /**
- * The second stage of startup (api-process.ts): loads the domain keys into the engines, and recovers the
- * audit log. Afterwards, keys can be used and rows can be verified.
+ * The second stage of startup (api-process.ts): loads the domain keys, which encrypt all stored keys, into
+ * the engines, and recovers the audit log. Afterwards, keys can be used and the MACs of database rows can be
+ * verified. The *domain state* is the encrypted list of domain keys, and the *journal* stores the audit log.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -53,7 +54,7 @@ export async function unseal(
   const rows = await openRows(domain.guardedStore, authenticator);
   const restore = await readPendingRestore(settings.data);
   await domain.load();
-  // This listener comes first, so that the others can use a new key.
+  // Register this watcher first, so that the watchers of other tables can already use a new domain key.
   rows.watch({ name: domainRow.table }, () => domain.refresh());
   database.fenceSeal(domain.inForce.sealGeneration);
   if (restore !== undefined) await verifyRestored(restore, authenticator);
@@ -64,6 +65,8 @@ export async function unseal(
   await audit.recordStart();
   logTruncation(audit, log);
   await freshRows.open(authenticator);
+  // If the last recorded change to a key or a permission may be in a damaged part of the audit log, the
+  // expected states of rows cannot be trusted to be complete.
   if ((await findDecision(audit.journal, historyFile.content.history?.decided)) === 'unknown')
     freshRows.log.isIncomplete = true;
   database.followOthers(freshRows, rows, domain);

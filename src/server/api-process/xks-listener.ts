@@ -30,7 +30,7 @@ export async function startXksListener(
     protocols: [xksProtocol(xks)],
     tls: tls?.current,
     client: ca && name !== null ? { ca: ca.current, name } : undefined,
-    // A load balancer needs the status, but the reason must not be public.
+    // Report a fixed text. A load balancer needs the status, but the reason must not be public.
     unready: () => unready() && 'the server is not ready',
   });
   if (tls !== undefined)

@@ -34,8 +34,8 @@ export class AwsJson implements Protocol {
     for (const [prefix, service] of services) {
       for (const bound of bindOperations(service)) {
         const route = jsonRoute(bound, CONTENT_TYPE, maxValues);
-        // botocore sends CloudTrail's prefix with its namespace, and the SDKs that Smithy generates send it
-        // without.
+        // Accept the prefix with and without its namespace. botocore sends CloudTrail's prefix with its
+        // namespace, and the SDKs that Smithy generates send it without.
         for (const form of [prefix, prefix.split('.').at(-1)])
           this.#routes.set(`${form}.${bound.operation.name}`, route);
       }

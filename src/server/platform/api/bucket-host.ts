@@ -43,9 +43,11 @@ const SERVER: HostMeaning = { is: 'server' };
 
 /** The names of this server, and which of them have buckets as subdomains. */
 export class ServerNames {
+  /** The domains whose subdomains are buckets. */
   readonly #domains: readonly string[];
-  /** The names under which a machine may have a name of its own. */
+  /** The domains under which a node's host name may appear, as in `node1.keys.example.com`. */
   readonly #parents: readonly string[];
+  /** All names of this server. */
   readonly #own: Set<string>;
 
   constructor({ dev, s3Domain, publicUrl, consoleUrl, xksUrl }: NameSettings) {

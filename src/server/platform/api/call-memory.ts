@@ -8,7 +8,7 @@ import { MemoryShares } from '../../../base/scheduling/memory-shares.ts';
 import { currentParty } from '../../../base/scheduling/party.ts';
 import type { AnsweredRequest, Reply } from './protocol.ts';
 
-/** The size of each of the two budgets, which all tenants share. */
+/** The size of each of the two budgets, one for calls and one for responses. All tenants share them. */
 const BUDGET_BYTES = 128 * MIB;
 /** The estimated memory of a call without its body. */
 export const CALL_BYTES = 8 * 1024;
@@ -31,7 +31,8 @@ export class CallMemory {
   holdCall(bodyBytes: number): () => void {
     const party = currentParty();
     if (this.#calls.isOverShare(party)) throw throttled('requests in progress');
-    // A large change can have a large answer, which cannot be refused once the change is made.
+    // Refuse a large request early if the tenant has too many unread responses. A large change can have a
+    // large response, which cannot be refused once the change is made.
     if (bodyBytes >= LARGE_BYTES && this.#answers.isOverShare(party)) throw throttled(UNREAD);
     return this.#calls.hold(party, CALL_BYTES + bodyBytes);
   }

@@ -15,13 +15,14 @@ import type { Admission } from './journal-budget.ts';
 import type { HeldRows } from './row-queues.ts';
 import type { BoundOperation, Fields } from './services.ts';
 
+/** What is known about a call when it begins. `Call` documents most of the fields. */
 export interface CallFacts {
   readonly bound: BoundOperation;
   readonly requestId: string;
   readonly time: number;
   readonly region: Region;
   readonly caller: Caller;
-  /** Defaults to the caller's account. It is set for callers that have none. */
+  /** Defaults to the caller's account. It is set for callers that have no account, such as anonymous ones. */
   readonly account?: AccountId | undefined;
   readonly sourceIp: string;
   readonly userAgent: string;
@@ -39,6 +40,7 @@ export interface CallFacts {
 export interface Committer {
   /** Commits a change together with the success event of the call. */
   commit(call: PipelineCall, change: RowsChange): Promise<CommitEvent>;
+  /** Commits an intermediate change, without the call's audit event. */
   commitStep(call: PipelineCall, change: RowsChange): Promise<void>;
 }
 
@@ -83,8 +85,8 @@ export class PipelineCall implements Call<RowsChange> {
   /** Set once the input is resolved. */
   targets: readonly Target[] = [];
   /**
-   * Which audit budget pays for the call's event (journal-budget.ts). It is `refused` until the call has been
-   * authorised. A `throttled` call does not run and has no event.
+   * Which rate limit of the audit log the call's event counts against (journal-budget.ts). It is `refused`
+   * until the call has been authorised. A `throttled` call does not run and has no event.
    */
   admission: Admission | 'throttled';
   /** The success event, once it is committed with the call's change. */
@@ -94,7 +96,9 @@ export class PipelineCall implements Call<RowsChange> {
    * Whether a commit was started. It may have succeeded despite an error, so its event id must not be reused.
    */
   commitBegun = false;
-  /** The rows that are locked for this call until it ends; set once it commits a change. */
+  /**
+   * The database rows that are locked for this call until it ends. It is set once the call commits a change.
+   */
   held: HeldRows | undefined;
   readonly #committer: Committer;
   readonly #stream: RequestBody | undefined;

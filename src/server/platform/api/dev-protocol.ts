@@ -20,7 +20,9 @@ export interface DevProtocolParts {
   /** The caller that the audit log records for a reset. */
   readonly caller: Caller;
   readonly region: Region;
-  /** See `DevParts.domains`. */
+  /**
+   * Additional domains under which clients may address this server. They are used in the cross-site check.
+   */
   readonly domains: readonly string[];
 }
 
@@ -49,7 +51,8 @@ export class DevProtocol implements Protocol {
     const { method, path } = head;
     if (isSignedForS3(head)) return undefined;
     if (RESETS.includes(path)) return method === 'POST' ? this.#reset : unknown(`Use POST ${path}`);
-    // No bucket can have this name, so S3's answer would only confuse.
+    // Reject LocalStack's other endpoints here. No bucket can be named `_localstack`, so S3's error would
+    // only confuse.
     return path.startsWith('/_localstack/') && head.get('authorization') === undefined
       ? unknown(
           'Lockholm lacks this endpoint of LocalStack. See docs/getting-started/testing.md#what-to-change',

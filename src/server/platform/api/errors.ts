@@ -21,11 +21,12 @@ export const commonFaults: FaultNames = {
   unavailable: 'ServiceUnavailable',
 };
 
-/** Errors of the engine after which a retry may succeed. */
+/** Errors of the cryptographic engine after which a retry may succeed. */
 const transientCodes: readonly string[] = ['unavailable', 'sealed'];
 
 /**
- * Returns a ServiceError unchanged. A conflict becomes throttling, and anything else a generic server fault.
+ * Returns a ServiceError unchanged. A write conflict in the database becomes throttling, an exceeded limit
+ * becomes the service's quota error, and anything else becomes a server fault.
  */
 export function toServiceError(error: unknown, names: FaultNames): ServiceError {
   if (error instanceof ServiceError) return error;
@@ -41,7 +42,7 @@ export function toServiceError(error: unknown, names: FaultNames): ServiceError 
     return new ServiceError(names.unavailable, message, 'server', error);
   }
   if (cause instanceof RowError) {
-    // The row may be another account's, so only the server's log names it.
+    // A database row is damaged or outdated. It may be another account's, so only the server log names it.
     const [code, advice] =
       cause instanceof RefusedRowError
         ? [
@@ -88,7 +89,9 @@ export const tooManyChanges = (cause?: unknown): ServiceError =>
 export const tooManyBodies = (): ServiceError =>
   new ServiceError('ThrottlingException', 'Too many requests are being received at once. Try again.');
 
-/** Returns the error for a call whose event exceeds the caller's audit budget. SDKs retry it. */
+/**
+ * Returns the error for a call whose event exceeds the caller's rate limit for the audit log. SDKs retry it.
+ */
 export const tooManyEvents = (admission: Admission): ServiceError =>
   new ServiceError(
     'ThrottlingException',

@@ -13,7 +13,8 @@ export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts
   const { service, operation } = call.bound;
   const { record } = call;
   const facts = {
-    // The commit of the success event may have succeeded, so the failure needs another id.
+    // If a commit was started, its success event may be stored despite the error, so the failure gets a new
+    // id.
     id: error !== undefined && call.commitBegun ? newUuid() : call.eventId,
     requestId: call.requestId,
     time: call.time,
@@ -56,7 +57,8 @@ function ownersOf({ bound, record, account }: PipelineCall, error?: ServiceError
 }
 
 function decisionOf({ allowedBy, refusal }: CallRecord, error?: ServiceError): EventFacts['decision'] {
-  // A call can succeed even though access to some of its objects was refused.
+  // Report a refusal only if the call failed. A call can succeed even though access to some of its objects
+  // was refused.
   if (refusal !== undefined && error !== undefined) return refusal;
   return allowedBy.length === 0 ? undefined : { statements: allowedBy };
 }

@@ -5,6 +5,9 @@
  * Each account has daily budgets, measured in bytes of events. They apply to refused calls and anonymous
  * calls. Authorised calls are limited only if the account has recently written a lot compared with the free
  * disk space. See docs/internals/decisions/ledger.md#the-budget-of-events.
+ *
+ * In the code, a *party* is the tenant that a call is charged to, and a *bucket* is a token bucket for rate
+ * limiting.
  */
 
 import type { Call, Caller } from '../../../base/aws/call.ts';
@@ -23,7 +26,9 @@ export interface JournalBudgetParts {
   readonly log: Log;
 }
 
-/** A call is `refused` if it fails before it has been authorised. */
+/**
+ * Which budget a call's event counts against. A call is `refused` if it fails before it has been authorised.
+ */
 export type Admission = 'authorised' | 'refused';
 type Sender = Pick<Call, 'account' | 'caller'>;
 
@@ -49,16 +54,17 @@ interface Usage {
 }
 
 /**
- * Limits the event bytes of refused calls, anonymous calls and heavy accounts. Each node counts for its own
- * disk.
+ * Limits the event bytes of refused calls, anonymous calls and heavy accounts. Each node of a
+ * high-availability cluster counts separately.
  */
 export class JournalBudget {
   readonly #parts: JournalBudgetParts;
   readonly #usage = new LruCache<Usage>({ bytes: 8 * MIB, sizeOf: smallValue });
+  /** The budgets of tenants. */
   readonly #ofParties = new LruCache<TokenBucket>({ bytes: 8 * MIB, sizeOf: smallValue });
   /**
-   * A separate cache, because tenants can create any number of principals, which must not evict account
-   * budgets.
+   * The budgets of users and roles. They have a separate cache, because tenants can create any number of
+   * principals, which must not evict account budgets.
    */
   readonly #ofPrincipals = new LruCache<TokenBucket>({ bytes: 8 * MIB, sizeOf: smallValue });
   #free = { bytes: 0, at: Number.NEGATIVE_INFINITY };
@@ -97,7 +103,10 @@ export class JournalBudget {
     return false;
   }
 
-  /** Counts an event and its copies against the caller, never against the owner of a resource. */
+  /**
+   * Counts an event, and its copies for other accounts, against the caller, never against the owner of a
+   * resource.
+   */
   charge(call: Sender, admission: Admission, event: EncodedEvent): void {
     const now = this.#parts.clock.now();
     const usage = this.#usageOf(call, now);

@@ -38,8 +38,9 @@ export interface LedgerParts {
   readonly store: Pick<Store, 'usage' | 'readSnapshot'>;
   readonly rows: Rows;
   readonly space: RowSpace;
-  /** Whether the content of objects takes space on the same disk as the rows. */
+  /** Whether the content of objects takes space on the same disk as the database. */
   readonly hasContentOnDisk: boolean;
+  /** Returns the account that owns an S3 bucket. */
   readonly ownerOf: (bucket: string) => MaybePromise<string | undefined>;
 }
 
@@ -70,10 +71,11 @@ const EXPIRY_MS = 10_000;
  */
 const PAUSE_FACTOR = 4;
 const MAX_PAUSE_MS = 1000;
+/** How far some operations may exceed a storage limit: 1 MiB at once, refilled over a day. */
 const OVERDRAFT = { burst: MIB, perSecond: (MIB * 1000) / DAY_MS };
 /**
- * The database logs every row that it writes, so a change above this size needs free space even if it
- * replaces as much as it adds.
+ * The database first writes every row to its write-ahead log, so a change above this size needs free space
+ * even if it replaces as much as it adds.
  */
 const LARGE_CHANGE = MIB;
 
@@ -84,6 +86,7 @@ class Tally {
   recent = noAmounts();
   /** The bytes of uploads that have arrived and are not committed yet. */
   reserved = 0;
+  /** Whether the account had a database row at the last reading. */
   hasRow = false;
   /** When the last reading began, and when the next may, on the clock of `performance.now()`. */
   readAt = Number.NEGATIVE_INFINITY;
@@ -175,7 +178,7 @@ export class Ledger {
     return { used: { ...tally.used }, limits: limitsOf(standing) };
   }
 
-  /** Returns the sums of some tables over all accounts. */
+  /** Returns the total usage of the given database tables over all accounts. */
   async sumOf(tables: readonly { readonly name: string }[]): Promise<Amounts> {
     const readSnapshot = await this.#parts.store.readSnapshot();
     const sum = noAmounts();
@@ -190,7 +193,7 @@ export class Ledger {
    */
   async heldOfShare(account: string): Promise<number | undefined> {
     const standing = await this.#recentStanding(account);
-    // The sums have no MAC, and can be negative after an edit from outside.
+    // Clamp at zero. The stored sums have no MAC, and can be negative after a direct edit of the database.
     return limitsOf(standing).bytes === 'share' ? Math.max(0, heldWithoutBlocks(standing)) : undefined;
   }
 
@@ -202,12 +205,13 @@ export class Ledger {
     account: string,
   ): Promise<{ readonly bytes: Limits['bytes']; readonly isReached: boolean }> {
     const standing = await this.#recentStanding(account);
-    // As for rows, volume blocks do not count here. Otherwise other accounts could fill the disk, and so
-    // restrict the HSMs of an account with large volumes.
+    // Test whether one more byte of rows would fit. Volume blocks do not count against rows. Otherwise other
+    // accounts could fill the disk, and so restrict the HSMs of an account with large volumes.
     const isReached = refusalOf(standing, { ...noAmounts(), rowBytes: 1 }, 0)?.[0] === 'limit';
     return { bytes: limitsOf(standing).bytes, isReached };
   }
 
+  /** Returns an account's limits and usage, from a tally that has not expired. */
   async #recentStanding(account: string): Promise<QuotaState> {
     const tally = this.#tallyOf(account);
     if (isExpired(tally))
@@ -247,7 +251,7 @@ export class Ledger {
         const refused = refusal((await rows.get(accountTable, tally.account))?.value, isOwnCall);
         if (refused !== undefined && overdraw?.() !== true) throw new QuotaError(...refused);
       }
-      // The queue must not wait for the commit that `take` begins.
+      // Wrap the result in an array, because the queue must not wait for the commit that `take` begins.
       return [take()] as const;
     };
     tally.waiting += 1;
@@ -255,6 +259,7 @@ export class Ledger {
     return admitted.then(([taken]) => taken);
   }
 
+  /** Adds a commit's growth to the tally, and tracks the commit until it ends. */
   #track(tally: Tally, growth: Amounts, needed: number, commit: Promise<void>): Promise<void> {
     const added = onlyGrowth(growth);
     addAmounts(tally.used, added);

@@ -34,6 +34,7 @@ export interface QuotaState {
   readonly blockBytes: number;
   /** The bytes that are free for tenants. */
   readonly room: number;
+  /** Whether the content of objects is stored on the same disk as the database. */
   readonly hasContentOnDisk: boolean;
   /** Whether the server has no other account. */
   readonly isAlone: boolean;
@@ -41,10 +42,11 @@ export interface QuotaState {
 
 export interface Limits {
   /**
-   * The storage limit, or Infinity for none. `share` is the default if the server has several accounts: a
-   * limit that depends on the free space.
+   * The storage limit, or Infinity for none. `share` is the default if the server has several accounts. It is
+   * a limit that depends on the free space.
    */
   readonly bytes: number | 'share';
+  /** The maximum number of HSMs, each of which is a process. */
   readonly processes: number;
 }
 
@@ -55,7 +57,10 @@ export function limitsOf({ account, isAlone }: Pick<QuotaState, 'account' | 'isA
   return { bytes: storageLimit ?? Number.POSITIVE_INFINITY, processes: hsmLimit ?? Number.POSITIVE_INFINITY };
 }
 
-/** Returns the bytes of rows and content that count towards the default share. */
+/**
+ * Returns the bytes of database rows and object content that count towards the default limit. Volume blocks
+ * are excluded.
+ */
 export const heldWithoutBlocks = ({ used, reserved, hasContentOnDisk }: QuotaState): number =>
   used.rowBytes + (hasContentOnDisk ? used.contentBytes + reserved : 0);
 
@@ -92,8 +97,8 @@ export function refusalOf(
     ];
   if (bytes !== 'share') return undefined;
   const content = hasContentOnDisk ? growth.contentBytes : 0;
-  // The share shrinks as others fill the disk. Volume blocks count only against new content, so that an
-  // account with large volumes can still create keys and users.
+  // The default limit shrinks as others fill the disk. Volume blocks count only against new content, so that
+  // an account with large volumes can still create keys and users.
   const held = heldWithoutBlocks(standing) + (content > 0 ? standing.blockBytes : 0);
   const more = growth.rowBytes + content;
   // If the request does not fit on the disk at all, the upload's own check reports that, which is the clearer
@@ -112,7 +117,10 @@ export function refusalOf(
  */
 const REMOVAL = /^(?:Abort|Delete|Detach|Disable|Disconnect|Remove|Reset|Retire|Revoke|Untag)/;
 
-/** Returns how a call is treated if it adds to an account that is at a limit. */
+/**
+ * Returns how a call is treated if it adds to an account that is at a limit. An operation that a service
+ * declares as `internal` is then allowed only if Lockholm itself calls it.
+ */
 export function atLimitOf(
   service: Service,
   { operation, caller, isInternal }: Pick<Call, 'operation' | 'caller'> & { readonly isInternal: boolean },

@@ -20,7 +20,10 @@ export interface StatusParts {
 
 const STAGES = ['BOOT', 'START', 'READY', 'SHUTDOWN'];
 
-/** Returns a listener's `page`. Its answers have the status 503 while the server is not ready. */
+/**
+ * Returns the handler of the status endpoints, for a listener's `page` option. Its answers have the status
+ * 503 while the server is not ready.
+ */
 export const localStackStatus =
   (parts: StatusParts) =>
   (head: HttpHead): Promise<Reply> | undefined => {

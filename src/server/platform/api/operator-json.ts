@@ -1,6 +1,7 @@
 /**
- * The protocol of the operator's socket: POST /<Operation> with a JSON body. Requests are not signed. The
- * permissions of the socket's file decide who can open it, and every process that can is the operator.
+ * The protocol of the Unix socket through which `lockholm` commands administer the server: POST /<Operation>
+ * with a JSON body. Requests are not signed. The permissions of the socket's file decide who can open it, and
+ * every process that can is the operator.
  */
 
 import type { Caller, Service } from '../../../base/aws/call.ts';

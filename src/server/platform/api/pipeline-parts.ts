@@ -18,7 +18,9 @@ import type { Ledger } from './ledger.ts';
 import type { BoundOperation, Fields } from './services.ts';
 
 export interface PipelineParts {
+  /** The database. */
   readonly rows: Rows;
+  /** Stores the audit log. */
   readonly journal: Journal;
   /** Limits audit events. If absent, no call is throttled for the size of its events. */
   readonly budget?: JournalBudget;
@@ -28,6 +30,7 @@ export interface PipelineParts {
   readonly authorizer: Authorizer;
   readonly clock: Clock;
   readonly log: Log;
+  /** Returns the client's address and TLS version, taking trusted proxies into account. */
   readonly clientOf: (head: HttpHead) => Client;
   /**
    * Waits for the changes of other nodes. In a high-availability cluster, every call first awaits this
@@ -62,10 +65,11 @@ export interface InternalRequest {
   readonly sourceIp?: string;
   readonly userAgent?: string;
   /**
-   * Set it if the call only relays a client's request. By default, policies that require TLS allow the call.
+   * The client's TLS version, if the call only relays a client's request. If it is omitted, policies that
+   * require TLS allow the call.
    */
   readonly tlsVersion?: string | undefined;
-  /** See `Call.chosenId`. */
+  /** The id that the resource created by this call must get, instead of a random id. */
   readonly chosenId?: string;
 }
 

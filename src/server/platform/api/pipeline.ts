@@ -41,13 +41,14 @@ import { type Waiter, WaitingRequests } from './waiting-requests.ts';
 export type { CallObserver, InternalRequest, PipelineParts, Request };
 
 /**
- * The maximum number of changes that one tenant can queue for one row: a few seconds of work for the
- * database.
+ * The maximum number of changes that one tenant can queue for one database row. That is a few seconds of work
+ * for the database.
  */
 const MAX_WAITING = 1000;
 export const NEWEST_TLS = '1.3';
 const UNWRITABLE = 'the audit log cannot be written';
 
+/** A request that a listener has received, with the callbacks that `serve` describes. */
 interface Arrival extends Waiter {
   readonly request: Request;
   readonly authenticated: (account: string) => void;
@@ -70,12 +71,14 @@ export class Pipeline {
   onUnauthenticated: ((head: HttpHead, sourceIp: string, errorCode: string) => void) | undefined;
   readonly #parts: PipelineParts;
   readonly #queues = new RowQueues(MAX_WAITING);
+  /** Limits the audit events for requests of offboarded SSO users. */
   readonly #removed = new RemovedAttempts();
   readonly #memory = new CallMemory();
   readonly #waiting = new WaitingRequests<Arrival>(
     (...outcome) => void this.#answer(...outcome),
     ({ request }) => this.#parts.clientOf(request.head).sourceIp,
   );
+  /** Collects the requests of one event loop turn, so that they share one read of other nodes' changes. */
   readonly #turn = new EventLoopBatch<Arrival>((arrivals) => {
     const caughtUp = this.catchUp();
     if (caughtUp !== undefined) this.#waiting.add(arrivals, caughtUp);
@@ -85,6 +88,7 @@ export class Pipeline {
     commit: (call, change) => this.#commit(call, change),
     commitStep: async (call, change) => this.#parts.rows.commit(await this.#checkPermissions(call, change)),
   };
+  /** Set while the audit log cannot be written. */
   #unwritable: string | undefined;
 
   constructor(parts: PipelineParts) {
@@ -160,8 +164,10 @@ export class Pipeline {
       return;
     }
     const call = this.#callOf(request, sender);
+    // The party is the tenant to which the call's CPU time and memory are charged.
     const party = sender.caller.type === 'Operator' ? 'operator' : partyOf(call);
-    // An anonymous client's connection stays unauthenticated, so it can still be evicted.
+    // Mark the connection as authenticated, unless the client is anonymous. The listener may close
+    // unauthenticated connections to make room.
     if (sender.caller.type !== 'Anonymous') authenticated(call.account);
     void asParty(party, async () => {
       const source = new ExternalSource(request, call, this.#memory, (input) =>
@@ -248,8 +254,8 @@ export class Pipeline {
   }
 
   /**
-   * Returns whether the audit budget allows the call's event. A call that has begun to run always gets its
-   * event.
+   * Returns whether the audit log's rate limit allows the call's event. A call that has begun to run always
+   * gets its event.
    */
   #admit(call: PipelineCall, admission: Admission): boolean {
     if (call.admission === 'authorised') return true;
@@ -280,7 +286,8 @@ export class Pipeline {
       for (;;) {
         try {
           if (runs++ === 0) return await first;
-          // The conflict evicted only the rows of the commit. The other node may have changed more.
+          // Read the changes of other nodes first. The conflict evicted only the commit's rows from the
+          // cache, and another node may have changed more rows.
           await this.catchUp();
           call.restart();
           return await this.#run(call, input);
@@ -319,7 +326,8 @@ export class Pipeline {
     call.held ??= new Set();
     // If the call had to wait for a lock, another change came first, and what the call read may be stale.
     if ((await this.#queues.take(call.held, change)) && call.repeatable) throw new WaitedForLocks();
-    // The credential's rows are added after the locks, because all calls of one credential share them.
+    // Add the conditions on the credential's rows only after locking. All calls with one credential share
+    // those rows, so they must not be locked.
     const checked = await this.#checkPermissions(call, change);
     const event = this.#parts.encodeEvent(eventFacts(call));
     const { rows, ledger } = this.#parts;

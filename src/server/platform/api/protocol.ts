@@ -18,11 +18,11 @@ export interface Reply {
   readonly status: number;
   /** The code that the client sees, if the protocol renames errors. The audit log records it. */
   readonly errorCode?: string;
-  /** Absent with an empty body. */
+  /** Absent if the body is empty. */
   readonly contentType?: string;
   /** The text, or a function that builds it from the request. */
   readonly body: string | ((answered: AnsweredRequest) => string);
-  /** Alternating names and values. */
+  /** Additional headers, as alternating names and values. */
   readonly headers?: readonly string[];
   /** The headers that carry the request id. Default: `x-amzn-RequestId`. */
   readonly requestIdHeaders?: readonly string[];
@@ -57,6 +57,7 @@ export interface Listing {
   nextPage(input: Fields): Promise<unknown>;
 }
 
+/** What all routes have in common. A route connects an HTTP request to one operation. */
 interface RouteTo {
   /** Overrides the protocol's authenticator. */
   readonly authenticator?: Authenticator;
@@ -112,7 +113,8 @@ export const routeTo = (route: BufferedRoute | NamedInBody, body: Buffer): Buffe
 export interface CorsHandler {
   /**
    * Answers a preflight request, or returns undefined if it belongs to another protocol. Rejects with
-   * ServiceError if the cross-origin request is not allowed. It MUST await `catchUp` before it reads rows.
+   * ServiceError if the cross-origin request is not allowed. Before it reads the database, it MUST await
+   * `catchUp`, which loads the changes of other nodes.
    */
   preflight(head: HttpHead, catchUp: () => Promise<void> | undefined): Promise<Reply> | undefined;
   /** Resolves with the CORS response headers, as alternating names and values. */

@@ -18,7 +18,10 @@ import type { BufferedRoute, Protocol, Reply } from './protocol.ts';
 import { serviceInSignature } from './service-in-signature.ts';
 import { type BoundOperation, bindOperations, type Fields } from './services.ts';
 
-/** A member outside the JSON document. It is a string or a whole number, except that a payload is a blob. */
+/**
+ * A member of an input or output that is sent outside the JSON document, and its location. Its value is a
+ * string or a whole number, except that a payload is a blob.
+ */
 type Located = readonly [
   member: string,
   location: 'uri' | 'querystring' | 'header' | 'payload',
@@ -99,6 +102,7 @@ function matches({ method, requestUri }: HttpBinding, head: HttpHead): boolean {
 
 const payloadOf = (all: readonly Located[]) => all.find(([, location]) => location === 'payload')?.[0];
 
+/** Returns the part of a shape (a schema in AWS's model) that is sent in the JSON document. */
 const documentOf = (shape: StructureShape, located: readonly Located[]): StructureShape => ({
   ...shape,
   members: Object.fromEntries(
@@ -138,7 +142,7 @@ function readHead(head: HttpHead, { input, requestUri }: HttpBinding, { members 
   const fields: Record<string, string | number> = {};
   for (const [member, location, name] of input) {
     const [text, repeated] = find[location](name);
-    // The signature does not cover the order of a parameter's values.
+    // Reject repeated parameters, because the signature does not cover the order of a parameter's values.
     if (repeated !== undefined) throw validationError(`${name} is given more than once.`);
     if (text === undefined) continue;
     if (members[member]?.type === 'string') fields[member] = text;

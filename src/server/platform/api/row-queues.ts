@@ -1,7 +1,7 @@
 /**
- * Provides row locks within this process. Changes to the same row wait for each other, so that a call that
- * had a conflict can retry without competition. Waiting tenants are served round-robin. Conflicts with other
- * nodes are detected at commit.
+ * Provides locks on database rows within this process. Changes to the same row wait for each other, so that a
+ * call that had a conflict can retry without competition. Waiting tenants are served round-robin. Conflicts
+ * with other nodes are detected at commit.
  */
 import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
 import { currentParty } from '../../../base/scheduling/party.ts';
@@ -69,13 +69,15 @@ export class RowQueues {
 }
 
 /**
- * Version rows are not locked, because the ones that a change writes depend on the existing versions. Every
- * change to an object includes its row in the table `object`, so that lock serialises them.
+ * Whether a row is locked. The rows of S3 object versions are not, because the versions that a change writes
+ * depend on the existing versions. Every change to an object includes its row in the table `object`, so that
+ * lock serialises them.
  */
 const isQueued = ({ table }: RowRef): boolean => table !== 'object-version';
 
 function rowsOf({ put = [], delete: gone = [], expect = [] }: RowsChange): readonly string[] {
-  // Every change of an object expects its bucket. Locking that row would serialise all writes to the bucket.
+  // Do not lock an S3 bucket's row if the change only requires it to be unchanged, as every change of an
+  // object does. Locking that row would serialise all writes to the bucket.
   const expected = expect.filter(({ table }) => table !== 'bucket');
   return [...put, ...gone, ...expected].filter(isQueued).map(({ table, id }: RowRef) => `${table}/${id}`);
 }

@@ -1,6 +1,9 @@
 import type { HttpHead } from '../../../base/net/http-head.ts';
 
-/** `<access key id>/<date>/<Region>/<service>/aws4_request`, in the query with its slashes encoded. */
+/**
+ * Patterns for the credential of a SigV4 signature: `<access key id>/<date>/<Region>/<service>/aws4_request`,
+ * whose slashes are percent-encoded in a query string.
+ */
 const IN_HEADER = /Credential=([^,\s]*)/;
 const IN_QUERY = /(?:^|&)X-Amz-Credential=([^&]*)/;
 const SERVICE = /^[a-z0-9-]{1,64}$/;

@@ -24,6 +24,7 @@ export interface Request {
   read(): Fields | Promise<Fields>;
 }
 
+/** Supplies a call's input, and encodes its output as an `Answer`. */
 export interface Source<Answer> {
   /** Called before the call is queued. Throws ServiceError to refuse it, for example for lack of memory. */
   admit?(): void;
@@ -67,7 +68,8 @@ export class ExternalSource implements Source<Reply> {
     const { input = {}, bound } = this.#call;
     const reply =
       route.encodeListing?.(output, { requestId, input, nextPage: this.#nextPage }) ?? route.encode(output);
-    // A call that may have changed something must get its answer.
+    // Only a read-only call may be refused for lack of memory. A call that may have changed something must
+    // get its response.
     return this.#memory.holdReply(reply, this.#request, bound.operation.readOnly);
   }
 }

@@ -41,7 +41,7 @@ function withPolicy(target: Target, policy: string | undefined): Target {
 }
 
 /**
- * Records the other accounts that own the call's targets. Each gets a copy of the event
+ * Records the other accounts that own the call's targets. Each of them gets a copy of the audit event
  * (server/platform/audit/event.ts).
  */
 export function recordOwners({ account, targets, record: { owners } }: PipelineCall): void {

@@ -1,6 +1,6 @@
 /**
- * Summarises the calls that exceed the audit budget (journal-budget.ts) and so get no audit event of their
- * own. Without a summary, an attacker could hide other attempts behind a flood of calls.
+ * Summarises the calls that exceed the audit log's rate limit (journal-budget.ts) and so get no audit event
+ * of their own. Without a summary, an attacker could hide other attempts behind a flood of calls.
  */
 
 import type { Call } from '../../../base/aws/call.ts';
@@ -15,7 +15,8 @@ const MAX_GROUPS = 32;
 const MAX_TEXT = 160;
 
 /**
- * The calls of one user or role with the same operation and outcome. The texts describe the first of them.
+ * The calls of one user or role with the same operation and outcome. The other fields describe the first of
+ * these calls.
  */
 type Group = Readonly<Record<'principalId' | 'sourceIp' | 'operation' | 'resource' | 'errorCode', string>> & {
   calls: number;

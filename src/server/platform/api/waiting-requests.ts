@@ -19,6 +19,7 @@ const BUDGET_BYTES = 128 * MIB;
  * addresses.
  */
 const MAX_BYTES = 2 * BUDGET_BYTES;
+/** How often the requests of disconnected clients are dropped. */
 const SWEEP_MS = 500;
 
 export interface Waiter {
@@ -27,6 +28,7 @@ export interface Waiter {
   isWanted(waitedMs: number): boolean;
 }
 
+/** A waiting request, and the function that frees its share of the memory budget. */
 interface Place<T> {
   readonly waiter: T;
   readonly free: () => void;
@@ -39,7 +41,10 @@ interface Batch<T> {
 
 const bytesOf = ({ request }: Waiter): number => CALL_BYTES + (request.bodyBytes ?? 0);
 
-/** Holds requests until the read of the change feed that they wait for has ended, within a memory budget. */
+/**
+ * Holds requests until the read of the change feed (the list of changed database rows) that they wait for has
+ * ended, within a memory budget.
+ */
 export class WaitingRequests<T extends Waiter> {
   readonly #proceed: (waiter: T, waitedMs: number, failure?: unknown) => void;
   readonly #addressOf: (waiter: T) => string;
@@ -101,7 +106,9 @@ export class WaitingRequests<T extends Waiter> {
     this.#stopSweeping = undefined;
   }
 
-  /** Returns for how many milliseconds the batch has waited. */
+  /**
+   * Drops the requests whose clients no longer wait. Returns for how many milliseconds the batch has waited.
+   */
   #dropUnwanted(batch: Batch<T>): number {
     const waitedMs = performance.now() - batch.began;
     if (waitedMs < SWEEP_MS) return waitedMs;

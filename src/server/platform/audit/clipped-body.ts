@@ -1,12 +1,14 @@
 /**
  * Shortens the audit events of failed calls. Without this limit, a caller who has no permissions at all could
- * write large events to the audit log.
+ * write large events to the audit log. Only an event's *body* is shortened: the JSON with the caller's
+ * identity and the request's details.
  */
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Json, JsonObject } from '../../../base/text/json.ts';
 
 /**
- * The maximum size of a clipped body. With its salt, envelope and frames, the event then takes at most 8 KiB.
+ * The maximum size of a clipped body. With its other parts and its framing, the stored event then takes at
+ * most 8 KiB.
  */
 const CLIPPED_MAX = 7 * 1024;
 /**

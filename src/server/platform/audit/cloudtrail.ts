@@ -1,7 +1,10 @@
 /**
- * Converts journal entries to CloudTrail records: AWS CloudTrail user guide, "CloudTrail record contents"
- * (version 1.11), and the KMS developer guide's examples of log entries. Members are in the order of those
- * examples.
+ * Converts entries of the audit log to CloudTrail records. The format follows the AWS CloudTrail user guide,
+ * "CloudTrail record contents" (version 1.11), and the KMS developer guide's examples of log entries. Members
+ * are in the order of those examples.
+ *
+ * An entry has an *envelope*, which contains no personal data, and a *body* with the details. The body can be
+ * erased.
  */
 import { accountInArn } from '../../../base/ids.ts';
 import { type JsonObject, withoutUndefined } from '../../../base/text/json.ts';
@@ -50,7 +53,10 @@ export function recordOf({ envelope, body }: ParsedEvent): JsonObject {
   });
 }
 
-/** In AWS's examples, the identity of a service event has `accountId` and `invokedBy`, but no `type`. */
+/**
+ * Returns the record's `userIdentity`. In AWS's examples, the identity of a service event has `accountId` and
+ * `invokedBy`, but no `type`.
+ */
 function identity(body: Body | undefined, isServiceEvent: boolean): JsonObject {
   if (body === undefined) return ERASED;
   const { type, principalId, arn, accountId, accessKeyId, sessionContext, invokedBy } = body.userIdentity;
@@ -86,8 +92,8 @@ function resource(arn: string): JsonObject {
 }
 
 /**
- * CloudTrail user guide, "Data events". All other calls are management events, including the uses of KMS
- * keys.
+ * The operations that are data events, by event source (CloudTrail user guide, "Data events"). All other
+ * calls are management events, including the uses of KMS keys.
  */
 const DATA_EVENTS: ReadonlyMap<string, RegExp> = new Map([
   ['s3.amazonaws.com', /Object(?!LockConfiguration)|Upload|^ListParts$|^HeadBucket$/],
@@ -97,7 +103,7 @@ const DATA_EVENTS: ReadonlyMap<string, RegExp> = new Map([
 export const categoryOf = ({ source, name }: Pick<Envelope, 'source' | 'name'>): 'Data' | 'Management' =>
   DATA_EVENTS.get(source)?.test(name) ? 'Data' : 'Management';
 
-/** In AWS's examples, aliases have no type. */
+/** CloudTrail's names for resource types. In AWS's examples, aliases have no type. */
 const RESOURCE_TYPES: ReadonlyMap<string, string> = new Map([
   ['kms:key', 'AWS::KMS::Key'],
   ['iam:user', 'AWS::IAM::User'],

@@ -16,7 +16,8 @@ import type { EntryBytes, EventType, PolicyDecision } from '../../../verify/log/
 export interface EncodedEvent extends EntryBytes {
   readonly id: string;
   /**
-   * Copies for other accounts whose resources the call used, and further parts. All are appended together.
+   * Copies for other accounts whose resources the call used, and the further parts of an event that had to be
+   * split. All are appended together.
    */
   readonly copies?: readonly EncodedEvent[];
 }
@@ -66,7 +67,10 @@ export interface JournalEntry extends Omit<EncodedEvent, 'copies'> {
   readonly index: number;
 }
 
-/** With `own`, a read may omit every entry except Lockholm's own events, whose type is LockholmEvent. */
+/**
+ * A filter for reads. With `own`, a read may omit every entry except Lockholm's own events, whose type is
+ * LockholmEvent.
+ */
 export type ReadFilter = 'own';
 
 export interface Journal {
@@ -86,7 +90,8 @@ export interface Journal {
   readonly lastTime: number;
   /**
    * Yields the durable entries from `index` on, in order.
-   * @param onGap If given, it is called for a damaged block, and the read continues. The reader MUST then
+   * @param onGap If given, it is called for a damaged block (a stored group of entries), and the read
+   * continues. The reader MUST then
    *   assume the worst about the entries that it has missed.
    * @throws JournalError `corrupt` at a damaged block, unless `onGap` is given.
    */
@@ -133,7 +138,10 @@ export interface ServerJournal extends Journal, AccountLog {
   readonly name: string;
   /** Index of the oldest entry that is kept. */
   readonly first: number;
-  /** Index of the first entry of the current segment, which retention never removes. */
+  /**
+   * Index of the first entry of the current segment. Retention deletes the journal in whole segments, and
+   * never the current one.
+   */
   readonly lastSegment: number;
   /** Why the last write failed, until one succeeds. */
   readonly failure: JournalError | undefined;

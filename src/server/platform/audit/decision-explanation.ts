@@ -1,4 +1,4 @@
-/** Explains why policies allowed or refused a request, based on its journal event. */
+/** Explains why policies allowed or refused a request, based on its audit event. */
 import type { DecidingStatement } from '../../../base/aws/call.ts';
 import { parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
 import type { EncodedEvent } from './contract.ts';
@@ -9,7 +9,10 @@ export interface DecisionExplanation {
   readonly Time: string;
   /** The account of the caller. */
   readonly Account: string;
-  /** Absent if the body was erased, like the other details that come from the body. */
+  /**
+   * The caller's ARN. Like the other details, it is absent if the event's body, which has the personal data,
+   * was erased.
+   */
   readonly Principal?: string;
   readonly PrincipalId?: string;
   readonly Event: string;

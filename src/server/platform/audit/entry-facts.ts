@@ -1,12 +1,12 @@
 /**
- * Extracts the fields of an audit event from its journal entry. This is the reverse of the encoding in
- * event.ts.
+ * Extracts the fields of an audit event from its stored entry in the journal (the audit log's storage). This
+ * is the reverse of the encoding in event.ts.
  */
 import type { Caller, KeyUse } from '../../../base/aws/call.ts';
 import { callerIn, type EnvelopeUse, parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
 import type { EncodedEvent, EventFacts, JournalEntry } from './contract.ts';
 
-/** The facts of an entry that subscribers of the journal use. */
+/** The fields of an entry that subscribers of the journal use. */
 export type EntryFacts = Pick<
   EventFacts,
   | 'id'
@@ -34,12 +34,13 @@ export type EntryFacts = Pick<
 };
 
 /**
- * Returns the facts of an entry. A new entry still carries them (event.ts, FreshEvent); others are parsed.
+ * Returns the fields of an entry. A new entry still carries them (event.ts, FreshEvent); others are parsed.
  */
 export function entryFacts(entry: JournalEntry | (EncodedEvent & { facts?: EntryFacts })): EntryFacts {
   if ('facts' in entry && entry.facts !== undefined) return entry.facts;
   const envelope = parseEnvelope(entry);
-  // Only Lockholm's own events have facts in their bodies.
+  // Parse the event's body only for Lockholm's own events, or if some fields did not fit into the envelope
+  // (the event's small, permanent part).
   const needsBody = envelope.inBody !== undefined || envelope.type === 'LockholmEvent';
   const body = needsBody ? parseBody(entry) : undefined;
   return {

@@ -1,8 +1,8 @@
 /**
- * Encodes the body of an event: the CloudTrail fields that are not in the envelope, as canonical JSON
- * (docs/internals/formats/journal.md, "Body"). This runs for every request, so the text is concatenated by
- * hand in key order. A property test compares it with canonicalJson. Field limits are CloudTrail's
- * ("CloudTrail record contents").
+ * Encodes the body of an audit event as canonical JSON. An event has a small, permanent *envelope* without
+ * personal data, and an erasable *body* with all other CloudTrail fields (docs/internals/formats/journal.md,
+ * "Body"). This runs for every request, so the text is concatenated by hand in key order. A property test
+ * compares it with canonicalJson. Field limits are CloudTrail's ("CloudTrail record contents").
  */
 
 import type { DecidingStatement } from '../../../base/aws/call.ts';
@@ -21,7 +21,8 @@ const PARAMETERS_MAX = 100 * 1024;
 export const ADDITIONAL_MAX = 28 * 1024;
 const DECISION_MAX = 28 * 1024;
 /**
- * The maximum size in bytes of a list of resources or uses that overflows from the envelope into the body.
+ * The maximum size in bytes of a list of resources or key uses that overflows from the envelope into the
+ * body.
  */
 const LIST_MAX = 16 * 1024;
 
@@ -59,8 +60,8 @@ export function bodyText(facts: EventFacts, overflow: Overflow | undefined): str
 }
 
 /**
- * Splits `additionalEventData` whose list `objects` would make it too large into numbered parts, one for each
- * event. Returns undefined if one event is enough.
+ * If the list `objects` makes `additionalEventData` too large, splits that data into numbered parts. Each
+ * part becomes a separate event. Returns undefined if one event is enough.
  */
 export function splitObjects({
   additionalEventData: data,
@@ -85,7 +86,9 @@ export function splitObjects({
   return lists.map((objects, i) => ({ ...data, objects, part: i + 1, parts: lists.length }));
 }
 
-/** The same few statements allow most calls, so their JSON is cached. */
+/**
+ * Returns the JSON of a policy decision. The same few statements allow most calls, so their JSON is cached.
+ */
 function decisionText(decision: PolicyDecision): string {
   if ('missing' in decision) return bounded({ ...decision } as unknown as JsonObject, DECISION_MAX);
   return `{"statements":[${decision.statements.map(statementText).join(',')}]}`;
@@ -99,9 +102,10 @@ function statementText(statement: DecidingStatement): string {
   return text;
 }
 
-/** Omits a value as a whole if it is too large, as CloudTrail does. */
+/** Returns a value's JSON, or a placeholder if it exceeds `max` bytes, as CloudTrail does. */
 function bounded(value: JsonObject, max: number): string {
   const text = canonicalJson(value);
+  // A UTF-16 unit takes at most three bytes in UTF-8, so a short text need not be measured.
   if (text.length * 3 <= max) return text;
   const size = Buffer.byteLength(text);
   return size <= max ? text : `{"omitted":true,"size":${size}}`;

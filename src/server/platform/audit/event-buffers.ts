@@ -1,6 +1,6 @@
 /**
  * Allocates the buffers that hold encoded audit events until they are written. To keep this cheap, many
- * events share one slab of memory, and random salts are generated in bulk.
+ * events share one slab of memory, and the random salts for the hashes of event bodies are generated in bulk.
  *
  * Copy an event's bytes before posting them to another thread. A slab cannot be transferred, because it also
  * contains other events, and a structured clone of one event would copy the whole slab.
@@ -13,6 +13,7 @@ import { SALT_SIZE } from '../../../verify/log/entry.ts';
 const SLAB_SIZE = 64 * 1024;
 /** Larger texts get memory of their own. */
 const SHARED_MAX = 8 * 1024;
+/** How many salts are generated at once. */
 const SALTS = 512;
 
 let slab = Buffer.alloc(0);

@@ -10,14 +10,15 @@ import { type Json, type JsonObject, withoutUndefined } from '../../../base/text
 
 /** Encoded identities are cached, because one caller makes many requests. */
 const identities = new WeakMap<Caller, string>();
+/** The same cache for the identities that other accounts see. */
 const foreign = new WeakMap<Caller, string>();
 
 /** CloudTrail's name for callers without a signature. */
 const ANONYMOUS: Members = { accountId: 'ANONYMOUS_PRINCIPAL', principalId: '', type: 'AWSAccount' };
 
 /**
- * Returns the identity as JSON for the caller's own log. Anonymous calls are logged in the resource's
- * account.
+ * Returns the identity as JSON for the audit log of the caller's own account. Anonymous calls are logged in
+ * the resource's account.
  */
 export const identityText = (caller: Caller): string =>
   caller.type === 'Anonymous' ? cached(identities, caller, () => ANONYMOUS) : ownIdentityText(caller);
@@ -74,6 +75,7 @@ function sessionContext({ session, arn, rolePath = '/' }: Caller): JsonObject | 
       accountId: account,
       arn: role === undefined ? undefined : `arn:${PARTITION}:iam::${account}:role${rolePath}${role}`,
       principalId: source === '' ? account : source,
+      // An empty `source` means that the account's root user created the session.
       type: source === '' ? 'Root' : role === undefined ? 'IAMUser' : 'Role',
       userName: role,
     }),

@@ -8,7 +8,9 @@ import { categoryOf } from './cloudtrail.ts';
 
 export type EventSummary = Omit<LogEvent, 'Record'>;
 
-/** Returns the person from whom the caller's credentials derive, if the event has one. */
+/**
+ * Returns the single sign-on user from whom the caller's credentials derive, if the event names such a user.
+ */
 export function personIn(body: ParsedEvent['body']): SignedInPerson | undefined {
   const { issuer, name, subject } = (body?.userIdentity.person ?? {}) as JsonObject;
   const isComplete = typeof issuer === 'string' && typeof name === 'string' && typeof subject === 'string';
@@ -18,7 +20,7 @@ export function personIn(body: ParsedEvent['body']): SignedInPerson | undefined 
 /**
  * Returns how the person obtained the credentials. Events of version 0.5.0 have no `personVia`, so it is
  * inferred from the type of the caller. For a role session from `AssumeRole` it is unknown, because the event
- * looks the same whether a sign-in or an access key began the chain.
+ * looks the same whether a sign-in or an access key began the chain of sessions.
  */
 function personViaIn({ personVia, type, sessionContext }: JsonObject): PersonVia {
   if (personVia === 'sign-in' || personVia === 'access-key') return personVia;
@@ -52,6 +54,7 @@ export function summarize({ envelope, body }: ParsedEvent): EventSummary {
 }
 
 function principalIn(body: ParsedEvent['body']): string {
+  // An event's body has its personal data, and can be erased.
   if (body === undefined) return '(erased)';
   const { arn, accountId, principalId } = body.userIdentity;
   if (accountId === 'ANONYMOUS_PRINCIPAL') return 'anybody';

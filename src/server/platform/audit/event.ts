@@ -1,10 +1,11 @@
 /**
- * Encodes audit events: docs/internals/formats/journal.md, "Envelope" and "Body". The encoding is frozen,
- * because Merkle trees are built over it. A change needs a new value of `v`, and the test vectors for old
- * values must be kept.
+ * Encodes audit events: docs/internals/formats/journal.md, "Envelope" and "Body". Each event has a small,
+ * permanent *envelope*, and an erasable *body* with the details. The encoding is frozen, because Merkle trees
+ * are built over it. A change needs a new value of the version field `v`, and the test vectors for old values
+ * must be kept.
  *
- * If a call uses resources of other accounts, each of them gets a copy of the event, so that an account's log
- * shows every use of its keys and buckets.
+ * If a call uses resources of other accounts, each of those accounts gets a copy of the event, so that an
+ * account's log shows every use of its keys and buckets.
  *
  * An event is encoded for every request, so its envelope and its body are built by hand from cached parts.
  * The envelope has no personal data: only words from fixed sets, and ARNs that end in an id that Lockholm
@@ -22,6 +23,7 @@ import { BODY_MAX, bodyText, type Overflow, splitObjects } from './event-body.ts
 import { asciiBytes, saltedBytes } from './event-buffers.ts';
 
 export const ENVELOPE_MAX = 4096;
+/** The identifiers that an envelope may contain. They need no escaping in JSON. */
 const WORD = /^[A-Za-z0-9._:/@-]+$/;
 const WORD_MAX = 128;
 /** An ARN whose last part is a generated id. Names of aliases and objects may be personal data. */
@@ -30,7 +32,9 @@ const OPAQUE_ARN =
 
 const isOpaque = memoize(4 * MIB, (arn) => OPAQUE_ARN.test(arn));
 
-/** A new event keeps the facts that readers of the journal use, so that they need not parse it. */
+/**
+ * A new event keeps the fields (`facts`) that readers of the audit log use, so that they need not parse it.
+ */
 export interface FreshEvent extends EncodedEvent {
   readonly facts: EntryFacts;
 }
@@ -116,6 +120,7 @@ function withoutNames(facts: EventFacts): EventFacts {
 function decisionForOwner({ decision }: EventFacts): Pick<EventFacts, 'decision'> | undefined {
   return decision && { decision: { statements: decision.statements.filter(({ kind }) => OWNERS.has(kind)) } };
 }
+/** The kinds of policy statement that belong to the resource's owner. */
 const OWNERS: ReadonlySet<string> = new Set(['resource', 'grant']);
 
 const isPlain = (text: string): boolean => text.length <= WORD_MAX && WORD.test(text);
@@ -137,6 +142,7 @@ function isoTime(time: number): string {
   return lastTimeText;
 }
 
+/** The JSON of an envelope's lists of resources and of key uses, and what did not fit. */
 interface Lists {
   readonly resources: string;
   readonly uses: string;
@@ -167,8 +173,8 @@ function chooseLists(facts: EventFacts): Lists {
 }
 
 /**
- * Fills the envelope with as many uses as fit, and then with resources. A truncated list is stored in full in
- * the body, and named in the envelope's `inBody`.
+ * Fills the envelope with as many key uses as fit, and then with resources. A truncated list is stored in
+ * full in the body, and named in the envelope's `inBody`.
  */
 function overflowLists(facts: EventFacts, resources: readonly string[], uses: readonly string[]): Lists {
   const keptUses = prefix(uses, ENVELOPE_MAX - FIXED_MAX);
@@ -183,6 +189,7 @@ function overflowLists(facts: EventFacts, resources: readonly string[], uses: re
   return { resources: keptResources.join(','), uses: usesText, mark: `,"inBody":[${names}]`, overflow };
 }
 
+/** Returns the leading items that fit into `capacity` characters, with their commas. */
 function prefix(items: readonly string[], capacity: number): readonly string[] {
   let left = capacity;
   let count = 0;

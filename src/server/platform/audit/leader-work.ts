@@ -1,6 +1,7 @@
 /**
- * The leader's background work on the audit log. It assigns indexes to new events, updates the views (data
- * derived from the events), and removes expired entries.
+ * The background work on the audit log, which runs on a single server or on the leader of a cluster. It
+ * assigns indexes to new events, updates the views (data derived from the events), and removes expired
+ * entries.
  */
 import type { Clock } from '../../../base/clock.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
@@ -12,11 +13,13 @@ import type { BlockJournal } from './journal/journal.ts';
 export interface LeaderWorkParts {
   readonly journal: BlockJournal;
   readonly clock: Clock;
+  /** Keeps the views up to date. */
   readonly follower: Follower;
-  /** Returns undefined while nothing may be removed. */
+  /** Returns the retention period in days, or undefined while nothing may be removed. */
   readonly retentionDays: () => MaybePromise<number | undefined>;
+  /** Returns the index from which the backup or the Merkle tree still needs the entries. */
   readonly needed?: () => number;
-  /** Retention removes the entries before `first` only once this has resolved. */
+  /** Records that the entries before `first` expire. They are removed only once the promise has resolved. */
   readonly announceExpiry?: (first: number, days: number) => Promise<void>;
   readonly report: (error: Error) => void;
   readonly tickMs: number;
@@ -38,13 +41,16 @@ export const journalWork =
       const now = parts.clock.now();
       const days = await parts.retentionDays();
       if (days === undefined) return;
+      // Confirm that this node is still the leader before anything is deleted.
       await confirm();
       await journal.expire(days, needed, async (first) => parts.announceExpiry?.(first, days), now);
     };
-    // Numbering has its own loop, because updating the views can take a long time.
+    // The assignment of indexes (numbering) has its own loop, because updating the views can take a long
+    // time.
     const numbering = repeatSerially(parts, signal, journal.catchUp);
     const deriving = repeatSerially(parts, signal, async (tick) => {
       await follower.follow(signal);
+      // Save periodically, and also whenever the log has begun a new segment (its unit of expiry).
       if (tick % STORE_EVERY !== STORE_EVERY - 1 && segment === journal.lastSegment) return;
       if (segment !== journal.lastSegment) follower.checkPages();
       segment = journal.lastSegment;

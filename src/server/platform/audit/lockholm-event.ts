@@ -9,14 +9,17 @@ import type { JsonObject } from '../../../base/text/json.ts';
 import type { EventFacts } from './contract.ts';
 
 const LOCKHOLM_SOURCE = 'lockholm';
-/** Batches of events were forged or removed in the database. */
+/** The event that reports that batches of events were forged or removed in the database. */
 export const JOURNAL_TAMPERED = 'JournalTampered';
-/** The journal has fewer entries than a snapshot in the database covers. */
+/**
+ * The event that reports a truncated audit log: the database has data that was derived from entries that no
+ * longer exist.
+ */
 export const JOURNAL_CUT_SHORT = 'JournalCutShort';
 
 /**
- * The account and Region that an event belongs to. Events of the whole node belong to an account that the
- * server chooses.
+ * The account and Region that an event belongs to. Events about the whole server belong to an account that
+ * the server chooses.
  */
 export interface EventAccount {
   readonly account: string;
@@ -24,7 +27,7 @@ export interface EventAccount {
 }
 
 /**
- * Returns the facts of an event with a new id and Lockholm as its caller. `time` is in ms since the epoch.
+ * Returns the fields of an event with a new id and Lockholm as its caller. `time` is in ms since the epoch.
  */
 export function lockholmEvent(
   name: string,

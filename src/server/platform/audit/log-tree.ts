@@ -1,7 +1,7 @@
 /**
  * The interface that services use for the audit log's Merkle tree and its signed checkpoints:
- * docs/internals/formats/log-tree.md. Leaf n is entry n. A *witness* is an external service that cosigns
- * checkpoints.
+ * docs/internals/formats/log-tree.md. Leaf n of the tree is the hash of entry n of the log. A *witness* is an
+ * external service that cosigns checkpoints.
  */
 
 import type { Checkpoint, StatementPurpose } from '../../../base/tlog/checkpoint.ts';
@@ -9,6 +9,7 @@ import type { TileTree } from '../../../base/tlog/tiles.ts';
 
 export const witnessName = (key: string): string => key.slice(0, key.indexOf('+'));
 
+/** What is known about one witness. `key` is its verifier key, which begins with its name and a `+`. */
 export interface WitnessState {
   readonly key: string;
   /**
@@ -20,7 +21,8 @@ export interface WitnessState {
   /** Why the witness did not cosign the newest checkpoint, for the operator. */
   readonly problem?: string;
   /**
-   * Set if the witness claims to have seen a log that this one does not extend. Only a cosignature clears it.
+   * Set if the witness claims to have seen a log that this server's log does not extend. Only a cosignature
+   * clears the flag.
    */
   readonly disagrees?: true;
 }
@@ -28,7 +30,7 @@ export interface WitnessState {
 export const hasCosigned = ({ problem }: WitnessState): boolean => problem === undefined;
 
 export interface PublishedCheckpoint extends Checkpoint {
-  /** The signed note, with the cosignatures. */
+  /** The checkpoint's text in the signed note format, with the witnesses' cosignatures. */
   readonly note: string;
   /** The log's verifier key. */
   readonly key: string;
@@ -46,25 +48,25 @@ export interface PublishedCheckpoint extends Checkpoint {
  */
 export interface LogTree {
   /**
-   * Returns the stored checkpoint, or undefined before the first one of this log. It may be arbitrarily old,
+   * Returns the stored checkpoint, or undefined if this log has no checkpoint yet. It may be arbitrarily old,
    * or have been rolled back.
    */
   newest(): Promise<PublishedCheckpoint | undefined>;
   /**
-   * Returns the newest checkpoint if this node has signed one and contacted the witnesses within the last
-   * minute. Otherwise it publishes one, and rejects if that fails. Code that makes any claim about witnesses
-   * MUST use this method.
+   * Returns the newest checkpoint if this node has signed a checkpoint and contacted the witnesses within the
+   * last minute. Otherwise it publishes a new checkpoint, and rejects if that fails. Code that makes any
+   * claim about witnesses MUST use this method.
    */
   confirmed(): Promise<PublishedCheckpoint>;
   /**
-   * Writes the digests that are due, signs a checkpoint that includes them, and waits a few seconds for the
-   * witnesses.
+   * Writes the digests (entries that summarize each account's recent events) that are due, signs a checkpoint
+   * that includes them, and waits a few seconds for the witnesses.
    * @param maxAgeMs If this node began a publication less than this long ago, that result is returned. For a
    *   tenant's call, it MUST be greater than 0.
    */
   publish(maxAgeMs: number): Promise<PublishedCheckpoint>;
   /** Returns the tree of a checkpoint from this interface, which has the leaf hashes and proofs. */
   open(checkpoint: PublishedCheckpoint): Promise<TileTree>;
-  /** Returns the Ed25519 signature of the log's key, for `isStatementSigned`. */
+  /** Signs `content` with the log's Ed25519 key. `isStatementSigned` verifies the signature. */
   sign(purpose: StatementPurpose, content: Uint8Array): Promise<Buffer>;
 }

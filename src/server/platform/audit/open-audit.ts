@@ -1,7 +1,7 @@
 /**
- * Opens and closes the audit log's journal and the views that are derived from it, in the right order. Once
- * the domain state is loaded, `begin` finishes the work of the last run. Only then may events be appended and
- * the views be read.
+ * Opens and closes the journal (the audit log's storage) and the views (data derived from the log), in the
+ * right order. Once the engines have their keys, `begin` finishes the work that the previous process left.
+ * Only then may events be appended and the views be read.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -28,11 +28,13 @@ export interface Audit extends Views {
   readonly refusals: ReturnType<typeof searchRefusals>;
   /** The time of the previous run's last entry, in ms since the epoch; 0 if the journal was empty. */
   readonly lastTimeFound: number;
-  /** How many entries were missing from the end of the journal when it was opened, according to the store. */
+  /**
+   * How many entries were missing from the end of the journal when it was opened, according to the database.
+   */
   readonly missingEntries: number;
   /**
-   * Finishes the work of the last run. MUST be called once, when the domain state is loaded, before any other
-   * event is appended and any request served. Rejects with JournalError or StoreError.
+   * Finishes the work of the last run. MUST be called once, when the engines have their keys, before any
+   * other event is appended and any request served. Rejects with JournalError or StoreError.
    */
   begin(authenticator: LogAuthenticator): Promise<void>;
   /**
@@ -47,11 +49,11 @@ export interface Audit extends Views {
    */
   lead(): () => Promise<void>;
   /**
-   * Calls `listener` with the entries that the views read: see `FollowerParts.onEntry`. Returns a function
-   * that removes it.
+   * Calls `listener` with the entries that the views read. In a cluster, entries can be repeated or skipped.
+   * Returns a function that removes the listener.
    */
   watchEntries(listener: EntryListener): () => void;
-  /** Ends all work that needs the authenticator, and numbers the last events. */
+  /** Ends all work that needs the authenticator, and gives the last events their indexes. */
   finish(): Promise<void>;
 }
 
@@ -60,24 +62,25 @@ export interface AuditOptions {
   readonly node: string;
   readonly journal: BlockJournal;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
-  /** Its commits MUST require the leader's term. */
+  /** The database. It MUST refuse the commits of background work once this node is no longer the leader. */
   readonly store: Store;
   readonly leader: Leader;
   readonly home: EventAccount;
   readonly clock: Clock;
-  /** Returns undefined while nothing may be removed. */
+  /** Returns the retention period in days, or undefined while nothing may be removed. */
   readonly retentionDays: () => MaybePromise<number | undefined>;
-  /** Returns the index from which the backup or the tree still needs the entries. */
+  /** Returns the index from which the backup or the Merkle tree still needs the entries. */
   readonly needed?: () => number;
-  /** Retention removes the entries before `first` only once this has resolved. */
+  /** Records that the entries before `first` expire. They are removed only once the promise has resolved. */
   readonly announceExpiry?: (first: number, days: number) => Promise<void>;
   readonly report: (error: Error) => void;
   /** Milliseconds between the leader's rounds; default 1,000. */
   readonly tickMs?: number;
 }
 
-/** The ticks between each node's checks that its own batches have reached the journal. */
+/** The ticks between each node's checks that its own batches of events have reached the journal. */
 const CHECK_EVERY = 10;
+/** The minimum interval between two reports of damaged views. */
 const REFUSAL_MS = 10_000;
 
 export function openAudit(options: AuditOptions): Audit {
@@ -121,8 +124,8 @@ export function openAudit(options: AuditOptions): Audit {
     },
     async begin(authenticator) {
       await journal.open(authenticator, options.node);
-      // Number the batches that the last run left, because they determine the journal's size and its last
-      // time.
+      // Give indexes to the events that the last run left, because they determine the journal's size and its
+      // last time.
       await journal.catchUp();
       stopping.defer(() => journal.catchUp().catch(report));
       found.lastTime = journal.lastTime;

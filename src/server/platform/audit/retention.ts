@@ -1,6 +1,6 @@
 /**
  * Decides which entries of the audit log may expire. That depends on the Merkle tree, the backup and the
- * accounts, which all open after the journal. So nothing expires until `begin` has been called with their
+ * accounts, which all open after the audit log. So nothing expires until `begin` has been called with their
  * rules.
  */
 
@@ -11,7 +11,7 @@ export interface RetentionRules {
   days(): Promise<number | undefined>;
   /** Returns the index from which entries are still needed. */
   neededIndex(): number;
-  /** The entries before `first` are removed only once this has resolved. */
+  /** Records that the entries before `first` expire. They are removed only once the promise has resolved. */
   announce(first: number, days: number): Promise<void>;
 }
 

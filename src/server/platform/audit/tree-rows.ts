@@ -1,6 +1,10 @@
 /**
- * The tables that store the audit log's Merkle tree: its head, its tiles (groups of up to 256 hashes) and its
- * bundles (files of full tiles). See docs/internals/formats/log-tree.md, "Rows".
+ * The database tables that store the audit log's Merkle tree: its head (size and root hash), its tiles
+ * (groups of up to 256 hashes) and its bundles (files of full tiles). See docs/internals/formats/log-tree.md,
+ * "Rows".
+ *
+ * A *digest* is a log entry that summarizes one account's entries since its previous digest. An account's
+ * digests form a *chain*.
  */
 
 import { TILES_FOLDER } from '../../../base/files/data-files.ts';
@@ -18,6 +22,7 @@ export interface SignedCheckpoint {
 
 /** The head of the tree, which is stored in the row `TREE_ROW`. */
 export interface TreeRecord {
+  /** The log's name in its checkpoints. */
   readonly origin: string;
   /** The prefix of the ids of its tiles and chains. It changes when the tree is rebuilt. */
   readonly prefix: string;
@@ -30,8 +35,9 @@ export interface TreeRecord {
   readonly digested: number;
   /** The hash of each row of digest chains, so that a rollback of such a row is detected. */
   readonly chains: Readonly<Record<string, string>>;
-  /** The number of the next bundle to write. It is absent until there is one. */
+  /** The number of the next bundle to write. It is absent until the first bundle is written. */
   readonly bundled?: number;
+  /** The last signed checkpoint of each earlier log of this server, oldest first. */
   readonly earlier: readonly string[];
   /** The newest checkpoint, which may cover fewer entries than `size`. */
   readonly checkpoint?: SignedCheckpoint;
@@ -49,6 +55,10 @@ export interface Bundle {
   readonly sha256: string;
 }
 
+/**
+ * The properties that these tables share: they hold no secrets, do not affect authorization, and count
+ * against no account.
+ */
 const common = {
   sinceSchema: 9,
   secret: 'none',
@@ -87,7 +97,7 @@ export const headOf = ({ size, root }: Pick<TreeRecord, 'size' | 'root'>): TreeH
 
 /**
  * Returns the index of the first entry that the next extension of the tree reads. An extension rereads the
- * tree's last leaf, to check that the journal still matches.
+ * tree's last leaf, to check that the audit log still matches.
  */
 export const firstNeeded = ({ first, size, digested }: TreeRecord): number =>
   Math.max(first, Math.min(digested, size - 1));

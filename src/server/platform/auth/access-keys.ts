@@ -1,5 +1,6 @@
 /**
- * Defines and creates long-term access keys. They are rows of the table `access-key`, keyed by access key id.
+ * Defines and creates long-term access keys. They are rows of the database table `access-key`, keyed by
+ * access key id.
  *
  * The secret is stored as a token: an encrypted blob that only the engine process can decrypt. It appears in
  * plaintext only once, in the response that creates the key.
@@ -32,7 +33,7 @@ export interface AccessKey extends CredentialOrigin {
   readonly name?: string;
   /** Milliseconds since the epoch. */
   readonly created: number;
-  /** Base64. */
+  /** The encrypted secret, in base64. */
   readonly token: string;
 }
 
@@ -45,7 +46,8 @@ export const accessKeyTable = defineTable<AccessKey>({
   },
   backup: 'sync',
   isDeciding: true,
-  // The credentials file has a root access key of the first account.
+  // A reset of a `--dev` server keeps the first account's root keys, because the local credentials file
+  // contains one of them.
   onReset: { keeps: ({ value }) => value.type === 'Root' && value.account === FIRST_ACCOUNT },
   token: { binding: ({ id, value }) => accessKeyBinding(id, value) },
   files: 'none',
@@ -56,8 +58,8 @@ const BASE32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const RANDOM_CHARACTERS = 16;
 
 /**
- * Returns an id in AWS's format: AKIA (ASIA for a session, XKSA for a proxy), then 16 base32 characters with
- * 80 random bits.
+ * Returns an id in AWS's format: AKIA (ASIA for a session, XKSA for an XKS proxy), then 16 base32 characters
+ * with 80 random bits.
  */
 export function newAccessKeyId(prefix: 'AKIA' | 'ASIA' | 'XKSA' = 'AKIA'): string {
   let id: string = prefix;
@@ -65,7 +67,10 @@ export function newAccessKeyId(prefix: 'AKIA' | 'ASIA' | 'XKSA' = 'AKIA'): strin
   return id;
 }
 
-/** Returns the binding of an access key's token. The engine recognises a root key by its empty `usage`. */
+/**
+ * Returns the binding of an access key's token: the context without which the token cannot be decrypted. The
+ * engine recognises a root key by its empty `usage`.
+ */
 export const accessKeyBinding = (
   accessKeyId: string,
   { account, user }: Pick<AccessKey, 'account' | 'user'>,

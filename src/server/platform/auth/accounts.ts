@@ -1,6 +1,6 @@
 /**
- * Defines, creates and lists accounts. They are rows of the table `account`, keyed by id. Each account is
- * created with one root access key.
+ * Defines, creates and lists accounts. They are rows of the database table `account`, keyed by id. Each
+ * account is created with one root access key.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -19,7 +19,7 @@ export interface Account {
   readonly name: string;
   /** IAM's account alias; null after it was deleted. */
   readonly alias?: string | null;
-  /** The jurisdictions that the account has declared for itself. */
+  /** The jurisdictions that the account has declared for itself, for the custody report. */
   readonly laws?: readonly Law[];
   /**
    * The storage limit in bytes, or null for no limit. If this or `hsmLimit` is absent, its default applies.
@@ -45,7 +45,8 @@ export const accountTable = defineTable<Account>({
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
-  // The credentials file has a root access key of the first account.
+  // A reset of a `--dev` server keeps the first account, because the local credentials file contains its root
+  // access key.
   onReset: { keeps: ({ id }) => id === FIRST_ACCOUNT },
   token: 'none',
   files: 'none',
@@ -61,7 +62,7 @@ export const newAccountId = (): AccountId =>
 export interface NewAccount {
   readonly account: Account;
   readonly accessKey: NewAccessKey;
-  /** Creates both rows; conflicts when the account exists. */
+  /** Creates the account and its key. The commit fails with a conflict if the account exists. */
   readonly change: RowsChange;
 }
 
@@ -81,11 +82,17 @@ export async function newAccount(
 export const getAccount = async (rows: Rows, id: AccountId): Promise<Account | undefined> =>
   (await rows.get(accountTable, id))?.value;
 
-/** Returns the ids of all accounts in order, also of those whose rows are damaged or refused. */
+/**
+ * Returns the ids of all accounts in order, including accounts whose rows are damaged or contradict the audit
+ * log.
+ */
 export const listAccountIds = (rows: Rows): Promise<readonly string[]> =>
   Array.fromAsync(scanAllPastDamage(rows, accountTable, ''), ({ id }) => id);
 
-/** Returns all accounts, sorted by id. Rejects with RowError if one is damaged or refused. */
+/**
+ * Returns all accounts, sorted by id. Rejects with RowError if an account's row is damaged or contradicts the
+ * audit log.
+ */
 export async function listAccounts(rows: Rows): Promise<readonly Account[]> {
   return Array.fromAsync(scanAll(rows, accountTable, ''), ({ value }) => value);
 }

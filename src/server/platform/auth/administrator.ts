@@ -19,7 +19,10 @@ export interface NewAdministrator {
   readonly change: RowsChange;
 }
 
-/** Returns the rows of a user with AdministratorAccess and one access key, for the caller to commit. */
+/**
+ * Returns the database change that creates a user with AdministratorAccess and one access key, for the caller
+ * to commit.
+ */
 export async function newAdministrator(
   { rows, engine, clock }: { readonly rows: Rows; readonly engine: Engine; readonly clock: Clock },
   account: AccountId,
@@ -37,6 +40,7 @@ export async function newAdministrator(
     boundary: null,
   });
   const accessKey = await newUserAccessKey(engine, clock, value);
+  // Add the new access key to the user's row.
   const put = (change.put ?? []).map((row) =>
     row.table === 'iam' ? { ...row, value: { ...value, accessKeys: [accessKey.accessKeyId] } } : row,
   );

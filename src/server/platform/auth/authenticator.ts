@@ -14,7 +14,7 @@ export interface Authenticated {
   readonly region: Region;
   /** Absent if the request is not signed. */
   readonly signature?: Signature;
-  /** Set if the caller has no account: the account that owns the resources and logs the call. */
+  /** The account that owns the resources and logs the call. It is set only if the caller has no account. */
   readonly account?: AccountId;
   /** Set if the body is sent in signed chunks: the start of their signature chain. */
   readonly chunkSeed?: ChunkSeed | typeof ANY_SIGNATURE;
@@ -29,7 +29,7 @@ export interface SignedForm {
   readonly algorithm: string;
   readonly credential: string;
   readonly date: string;
-  /** Hexadecimal. */
+  /** The signature, in hexadecimal. */
   readonly signature: string;
   readonly token: string | undefined;
 }
@@ -40,13 +40,13 @@ export interface SignedV2 {
   readonly token: string | undefined;
   /** The string to sign. */
   readonly message: Buffer;
-  /** Base64. */
+  /** The signature, in base64. */
   readonly signature: string;
 }
 
 /**
- * Identifies the signer of a text, such as a form's policy. `head` belongs to its request. Rejects with
- * ServiceError.
+ * Identifies the signer of a text, such as a form's policy. `head` has the request line and headers of the
+ * request that carries the text. Rejects with ServiceError.
  */
 export interface FormAuthenticator {
   authenticateForm(head: HttpHead, form: SignedForm, service: string): Promise<Authenticated>;

@@ -26,6 +26,7 @@ export const ownerAuthorizer: Authorizer = {
     const allowed =
       (caller.type === 'Operator') === forOperators && (forOperators || caller.account === account);
     if (allowed) return;
+    // `unnamed` is set if the caller must not learn whether the resource exists.
     if (unnamed !== undefined) throw deniedOrMissing(caller.arn, action, unnamed);
     throw accessDenied(
       `User: ${caller.arn} is not authorized to perform: ${action} on resource: ${resource} ` +

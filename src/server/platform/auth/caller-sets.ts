@@ -28,6 +28,10 @@ const NEVER_SET: ReadonlySet<string> = new Set([
   'aws:vpcsourceip',
 ]);
 
+/**
+ * Returns a lookup of condition keys. Listed keys have the given values, and all other keys may have any
+ * value (`OPEN`).
+ */
 const fixed =
   (values: Readonly<Record<string, ConditionValues>>): FixedKeys =>
   (key) =>
@@ -39,6 +43,7 @@ const ofAccount = (account: AccountId) => ({
   'aws:principalisawsservice': ['false'],
 });
 
+/** A `mayBeNamed` for sets that a policy can name only by the names in their `principal`. */
 const noOtherName = (): boolean => false;
 
 export const anonymousCallers: CallerSet = {
@@ -55,7 +60,7 @@ export const anonymousCallers: CallerSet = {
   }),
 };
 
-/** The bearers of any token of a provider. */
+/** The bearers of any identity token from an OpenID Connect provider. */
 export const tokenBearers = (provider: OidcProvider): CallerSet => ({
   principal: {
     ...anonymousCallers.principal,
@@ -65,7 +70,7 @@ export const tokenBearers = (provider: OidcProvider): CallerSet => ({
   keys: fixed({ 'aws:principalaccount': undefined, 'aws:principalarn': undefined }),
 });
 
-/** The holders of any credential of an XKS proxy. */
+/** The holders of any credential of an external key store (XKS) proxy. */
 export const proxyCallers = (arn: string): CallerSet => ({
   principal: { ...anonymousCallers.principal, names: [principalName('Service', XKS_PRINCIPAL)] },
   mayBeNamed: noOtherName,
@@ -113,6 +118,8 @@ export const callersOutside = (
   principal: { account: other, isRoot: true, names: [], source: [] },
   mayBeNamed: (name) => name.startsWith('AWS:') && !accountCallers(own, isMember).mayBeNamed(name),
   keys: fixed({ 'aws:principalisawsservice': ['false'] }),
+  // For a condition that names only the account `own`, any outside account gives the same result, so `other`
+  // stands for them all.
   typicalValue({ operator, key, values }) {
     const isOwn = (value: string) =>
       value === own || (value.startsWith(`arn:aws:iam::${own}:`) && !value.includes('$'));
@@ -131,6 +138,7 @@ export function entityCallers(entity: User | Role): CallerSet {
   const arn = userOrRoleArn(entity);
   const names = [principalName('AWS', arn), principalName('AWS', id)];
   const keys = { ...ofAccount(account), 'aws:principalarn': [arn] };
+  // Only roles have a trust policy, so this is a user.
   if (!('trust' in entity))
     return {
       principal: { account, isRoot: false, names, source: [] },
@@ -159,7 +167,7 @@ export const federatedCallers = ({ account, id }: User): CallerSet => ({
 export const isFederatedName = (name: string): boolean =>
   /^AWS:[0-9]{12}:(?:federated-user\/|(?!root$)[^/]*$)/.test(name);
 
-/** Loads the identity policies and the boundary of a user or role, as the authorizer does. */
+/** Loads the identity policies and the permissions boundary of a user or role, as the authorizer does. */
 export const permissionsOf = async (
   entity: User | Role,
   permissions: CallerPermissions,

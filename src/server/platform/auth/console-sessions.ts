@@ -3,9 +3,9 @@
  * (docs/internals/decisions/console.md).
  *
  * Each link or session is a temporary access key that acts for the credential that requested it. That
- * credential is looked up again for every request, so revoking it also ends the session. A row stores only a
- * hash of the key's id; the engine process derives the secret from the id itself. The rows are excluded from
- * backups.
+ * credential is looked up again for every request, so revoking it also ends the session. The database stores
+ * only a hash of the key's id; the engine process derives the secret from the id itself. These rows are
+ * excluded from backups.
  */
 
 import { hash } from 'node:crypto';
@@ -25,14 +25,16 @@ import { findKeySigner, findSessionSigner } from './signer.ts';
 type Kind = 'link' | 'session';
 
 const LIFETIME_MS: Readonly<Record<Kind, number>> = { link: 5 * 60_000, session: 12 * 3_600_000 };
-/** The limit on links and sessions per credential. Beyond it, the credential's oldest one ends. */
+/**
+ * The limit on links and sessions per credential. Beyond it, the credential's oldest link or session ends.
+ */
 const MAX_PER_CREDENTIAL = 16;
 /**
  * The limit per account. Beyond it, the user or role with the most keys loses its oldest. Refusing new keys
  * instead would let one user or role lock out the others.
  */
 const MAX_PER_ACCOUNT = 1000;
-/** The id of a key: its account, then random bytes. */
+/** The id of a console key (a link or session): ASIA, its account, then random bytes. */
 const KEY_ID = /^ASIA(\d{12})[0-9A-F]{32}$/;
 
 interface KeyRow {
@@ -43,8 +45,8 @@ interface KeyRow {
   readonly expires: number;
   readonly caller: Caller;
   /**
-   * The id of the session key from which the secret is derived. Revoking that key ends the console key,
-   * together with the STS sessions of the same period.
+   * The id of the server's session key from which the secret is derived. Revoking that key ends the console
+   * key, together with the STS sessions of the same period.
    */
   readonly sessionKey: number;
 }
@@ -55,7 +57,7 @@ export interface ConsoleKey extends KeyRow {
   readonly secret: string;
 }
 
-/** Links and sessions: `<account>/<hash of the key's id>`. */
+/** The links and sessions, keyed by `<account>/<hash of the key's id>`. */
 export const consoleKeyTable = defineTable<KeyRow>({
   name: 'console-key',
   sinceSchema: 9,
@@ -73,7 +75,7 @@ export interface ConsoleSessionParts {
   readonly engine: Pick<Engine, 'call'>;
   readonly clock: Clock;
   readonly sessionKeys: () => SessionKeys;
-  /** With `--dev`, an access key needs no row. */
+  /** With `--dev`, an access key need not exist in the database. */
   readonly isDev: boolean;
   /** Whether other nodes must accept the keys. If not, they end with this process. */
   readonly isShared: boolean;
@@ -167,7 +169,7 @@ export class ConsoleSessions {
     const row = accessKeyId === '' ? undefined : await rows.get(accessKeyTable, accessKeyId);
     if (row === undefined) return isDev && caller.type === 'Root' ? caller : undefined;
     const current = (await findKeySigner(row, rows))?.caller;
-    // An init file can create a key with the id of a deleted one.
+    // Compare the owners, because an init file can create a key with the id of a deleted key.
     return current?.principalId === caller.principalId ? current : undefined;
   }
 }

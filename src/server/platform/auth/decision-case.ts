@@ -15,6 +15,7 @@ import { type DecidingStatement, decidingStatements } from '../../../policy/expl
 import { findFixedRule } from '../../../policy/fixed-rules.ts';
 import { type Context, lowerCase } from '../../../policy/pattern.ts';
 
+/** The schema option that rejects unknown members. */
 const members = { additionalProperties: false };
 const scalar = Type.Union([Type.String(), Type.Number(), Type.Boolean()]);
 const policy = Type.Object({}, { description: 'A policy document. Without statements it allows nothing.' });
@@ -148,8 +149,8 @@ function attachmentOf({ action, resource }: AccessRequest): Attachment {
 const SERVICE_LINKED_ROLE = /:role\/aws-service-role\//;
 
 /**
- * Removes the control policies that do not apply to this request (Organizations user guide, "SCP effects on
- * permissions" and "RCP effects on permissions").
+ * Removes the service and resource control policies (SCPs and RCPs) that do not apply to this request
+ * (Organizations user guide, "SCP effects on permissions" and "RCP effects on permissions").
  */
 function withoutExemptions(
   policies: Policies,

@@ -3,8 +3,9 @@
  * (offboarded). See docs/internals/decisions/sign-in.md.
  *
  * Sessions are not stored, so they are revoked with a counter. Each session carries the `generation` that the
- * person's row had when the first session of its chain was issued, for an identity token or a long-term
- * access key. A removal increments the counter, and sessions with a lower generation are refused.
+ * person's database row had when the first session of its chain was issued. A chain begins with an identity
+ * token or a long-term access key, and continues when one session obtains another. A removal increments the
+ * counter, and sessions with a lower generation are refused.
  *
  * A timestamp would not work. A session that renews itself while the removal is being written to disk would
  * be issued after that timestamp, and would survive.
@@ -20,7 +21,7 @@ import { defineTable } from '../database/table.ts';
 
 /** The record of one SSO user. Times are in milliseconds since the epoch. */
 export interface PersonRow extends SignedInPerson {
-  /** The account of the first session, which pays for the row. */
+  /** The account of the first session, whose storage limit the row counts against. */
   readonly account: AccountId;
   /** The most recent earlier names, oldest first. Version 0.5.0 recorded none. */
   readonly formerNames?: readonly string[];
@@ -40,7 +41,10 @@ export interface PersonRow extends SignedInPerson {
   readonly validFromIn: Readonly<Record<string, number>>;
 }
 
-/** Keyed by `personId`. A row is written before the person's first session, and is never deleted. */
+/**
+ * The SSO users, keyed by `personId`. A row is written before the person's first session, and is never
+ * deleted.
+ */
 export const personTable = defineTable<PersonRow>({
   name: 'person',
   sinceSchema: 15,
@@ -55,10 +59,10 @@ export const personTable = defineTable<PersonRow>({
 });
 
 /**
- * Returns the placeholder for a lost row. The lost row may have recorded a removal, so the placeholder is
- * marked as removed, which an administrator can undo. Its generation is the current time in seconds. That
- * exceeds any real count of removals, and so ends all earlier sessions. The next sign-in restores the issuer,
- * subject and name.
+ * Returns the placeholder for a row that is damaged beyond repair. The lost row may have recorded a removal,
+ * so the placeholder is marked as removed, which an administrator can undo. Its generation is the current
+ * time in seconds. That exceeds any real count of removals, and so ends all earlier sessions. The next
+ * sign-in restores the issuer, subject and name.
  */
 function lostPerson(id: string, now: number): PersonRow {
   const generation = Math.floor(now / 1000);
@@ -71,8 +75,9 @@ export const personId = ({ issuer, subject }: Pick<SignedInPerson, 'issuer' | 's
   hash('sha256', JSON.stringify([issuer, subject]), 'hex');
 
 /**
- * The origin of a credential. Every credential inherits these members from the caller that created it, and
- * passes them to the callers that it authenticates.
+ * The origin of a credential: the operator-issued access key or the SSO user from which it derives. Every
+ * credential inherits these members from the caller that created it, and passes them to the callers that it
+ * authenticates.
  */
 export type CredentialOrigin = Pick<Caller, 'operatorCredential' | 'person'>;
 

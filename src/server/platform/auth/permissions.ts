@@ -1,7 +1,7 @@
 /**
- * Collects and compiles the policies that apply to a caller. Once the caller's rows are cached, a decision
- * reads nothing from the database. Compiled policies are keyed by row object, so an updated row is recompiled
- * automatically.
+ * Collects and compiles the policies that apply to a caller. Once the database rows of the caller and its
+ * policies are cached, a decision reads nothing from the database. Compiled policies are keyed by row object,
+ * so an updated row is recompiled automatically.
  */
 
 import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
@@ -45,7 +45,8 @@ const ROOT_PERMISSIONS: Permissions = { tags: NO_TAGS };
 type Lookup = <Row extends Entity | ManagedPolicy>(table: Table<Row>, id: string) => Row | null | undefined;
 
 /**
- * Looks up a caller's permissions, synchronously if all its rows are cached. A deleted user or role has none.
+ * Looks up a caller's permissions, synchronously if all its rows are cached. A deleted user or role has no
+ * permissions.
  */
 export class CallerPermissions {
   readonly #rows: Rows;
@@ -56,8 +57,9 @@ export class CallerPermissions {
    */
   readonly #uncollected = new WeakMap<Entity | ManagedPolicy, WeakRef<readonly CompiledPolicy[]>>();
   readonly #tags = new WeakMap<Entity, ReadonlyMap<string, string>>();
+  /** The compiled AWS managed policies, by ARN. */
   readonly #aws = new Map<string, CompiledPolicy>();
-  /** Keyed by access key id, which no two sessions share. */
+  /** The compiled session policies, keyed by access key id, which no two sessions share. */
   readonly #sessions = new LruCache({ bytes: 32 * MIB, sizeOf });
 
   constructor(rows: Rows) {
@@ -231,7 +233,7 @@ export const compile = (
 ): CompiledPolicy => ({ ...compilePolicy(parsePolicy(document, attachment), name), text: document });
 
 /**
- * Compiles the policy of a resource for analysis. A malformed one, which an early version may have stored,
+ * Compiles the policy of a resource for analysis. A malformed policy, which an early version may have stored,
  * allows nothing.
  */
 export function compileStored(document: string, attachment: Attachment): CompiledPolicy {

@@ -18,10 +18,16 @@ export interface PersonSearch {
   readonly ids: ReadonlySet<string>;
 }
 
-/** Ignores ASCII case only. Unicode's rules would equate other letters, such as U+212A, with ASCII ones. */
+/**
+ * Compares two names, ignoring ASCII case only. Unicode's rules would equate other letters, such as U+212A,
+ * with ASCII ones.
+ */
 export const isSameName = (one: string, other: string): boolean => lowerCase(one) === lowerCase(other);
 
-/** Resolves a name. A person whose row is damaged is then found only in events that have this name. */
+/**
+ * Resolves a name. If a person's database row is damaged, the search finds only that person's events that
+ * have this name.
+ */
 export async function findPeopleNamed(rows: Rows, name: string): Promise<PersonSearch> {
   const ids = new Set<string>();
   for await (const { id, value } of scanSkippingDamage(rows, personTable, ''))

@@ -5,7 +5,10 @@ import { anonymousCaller } from '../../../policy/caller.ts';
 import { type PolicyPrincipal, principalName } from '../../../policy/principal.ts';
 import { entityArn } from './directory/entity.ts';
 
-/** Key policies name the callers of all XKS proxies as this service, and one proxy by `aws:SourceArn`. */
+/**
+ * The service principal for calls through external key store (XKS) proxies. A key policy selects a particular
+ * proxy with `aws:SourceArn`.
+ */
 export const XKS_PRINCIPAL = 'xks.amazonaws.com';
 
 /**
@@ -21,8 +24,10 @@ export const principalArnOf = ({ type, account, arn, rolePath = '/' }: Caller): 
 export function principalOf(caller: Caller): PolicyPrincipal {
   const { type, account, arn, principalId, session } = caller;
   const name = (text: string): string => principalName('AWS', text);
+  // The id of the user or role that the session belongs to.
   const source = session?.source ?? '';
-  // Trust policies name the provider. Its users have no account, so no other policy can give them access.
+  // A web identity is matched by its identity provider, which trust policies name. The provider's users have
+  // no account, so no other policy can give them access.
   if (type === 'WebIdentityUser')
     return { account: undefined, isRoot: false, names: [principalName('Federated', arn)], source: [] };
   if (type === 'AWSService' || type === 'XksProxy')

@@ -2,9 +2,9 @@
  * Records requests from SSO users who have been removed (offboarded).
  *
  * A request that fails authentication normally has no audit event, because any client can send it under any
- * name. A removed user's token or signature is different: it is refused, but it still proves who sent it. The
- * error therefore carries the sender, and the request pipeline writes an event for it. The request itself is
- * never decoded or run.
+ * name. A removed user's identity token or signature is different: it is refused, but it still proves who
+ * sent it. The error therefore carries the sender, and the request pipeline writes an event for it. The
+ * request itself is never decoded or run.
  */
 import type { Caller } from '../../../base/aws/call.ts';
 import { ServiceError } from '../../../base/errors.ts';
@@ -47,7 +47,7 @@ export async function refusalOf<Key>(
     const key = await loading;
     if (key !== undefined) return new RemovedPersonRefusal(unrecognized(), verify(key));
   } catch {
-    // Another error would reveal that the credentials once were valid.
+    // Ignore the failure, because any other error would reveal that the credentials once were valid.
   }
   return unrecognized();
 }
@@ -56,7 +56,7 @@ const EVENTS = { burst: 20, perSecond: 1 / 60 } as const;
 
 /**
  * Rate-limits the audit events of each removed user in each account, so that such a user cannot use up the
- * account's audit budget.
+ * account's rate limit for the audit log.
  */
 export class RemovedAttempts {
   readonly #buckets = new LruCache<TokenBucket>({ bytes: MIB, sizeOf: smallValue });

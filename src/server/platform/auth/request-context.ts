@@ -13,7 +13,7 @@ type Value = (call: Call<never>, target: Target) => string | undefined;
 
 const seconds = (milliseconds: number): string => new Date(milliseconds).toISOString().replace(/\.\d+/, '');
 
-/** Limits a key to the actions of one service, given by a prefix such as `s3:`. */
+/** Limits a condition key to the actions of one service, given by a prefix such as `s3:`. */
 const only =
   (prefix: string, value: Value): Value =>
   (call, target) =>
@@ -22,8 +22,8 @@ const only =
 const serviceName: Value = ({ caller }) => (caller.type === 'AWSService' ? caller.principalId : undefined);
 
 /**
- * The bearer of a web identity token is not a member of the account that registered its issuer, nor is a
- * proxy's caller.
+ * Returns the caller's account. Web identities and the callers of an external key store (XKS) proxy have no
+ * account, although an account has registered their issuer or proxy.
  */
 const principalAccount: Value = ({ caller }) =>
   caller.type === 'WebIdentityUser' || caller.type === 'XksProxy' ? undefined : caller.account;
@@ -94,7 +94,7 @@ const principalTypes: Readonly<Record<Call['caller']['type'], string>> = {
   XksProxy: 'XksProxy',
 };
 
-/** Requests without AWS credentials, such as those that exchange a web identity token. */
+/** Whether the request has no AWS credentials, as when it exchanges a web identity token. */
 const isUnsigned = ({ type }: Call['caller']): boolean => type === 'WebIdentityUser' || type === 'Anonymous';
 
 const PRINCIPAL_TAG = 'aws:principaltag/';

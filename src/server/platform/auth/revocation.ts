@@ -2,10 +2,10 @@
  * Refuses a change at commit time if the caller's credential was revoked after the call was authenticated.
  *
  * A client can make that interval as long as it likes, for example by delaying the body of an upload. Each
- * commit therefore rereads the rows that the credential depends on, and requires them to be unchanged. The
- * database checks that condition in the commit's transaction. A revocation thus stops every later commit,
- * even one that is waiting for the disk or whose node has a stale cache: the commit conflicts, and its retry
- * is refused here.
+ * commit therefore rereads the database rows that the credential depends on, and requires them to be
+ * unchanged. The database checks that condition in the commit's transaction. A revocation thus stops every
+ * later commit, even one that is waiting for the disk or whose node has a stale cache: the commit conflicts,
+ * and its retry is refused here.
  *
  * Expiry is not checked again, so that a long upload can outlast its session or its presigned URL.
  */
@@ -27,13 +27,13 @@ import { accessEnded, getTheft, isRecoveryKey, stolenBefore } from './theft.ts';
 export interface RevocationParts {
   readonly rows: Rows;
   readonly sessionKeys: () => SessionKeys;
-  /** With `--dev`, a root access key needs no row. */
+  /** With `--dev`, a root access key need not exist in the database. */
   readonly isDev: boolean;
 }
 
 /**
  * Returns the conditions that the caller's commit MUST include. Rejects with ServiceError if the caller may
- * not commit. `owners` are other accounts that it acts in.
+ * not commit. `owners` are the other accounts whose resources the call uses.
  */
 export async function checkCredential(
   parts: RevocationParts,
@@ -44,7 +44,8 @@ export async function checkCredential(
   const { session, consoleKeyRow } = caller;
   if (caller.type === 'Operator') return {};
   const unchanged = await (session ? checkSession(parts, session) : checkAccessKey(parts, caller));
-  // Accounts are cached, but looking up one that does not exist would cost a statement for each commit.
+  // Skip the account of an anonymous caller. It does not exist, so it is never cached, and each commit would
+  // cost a database query.
   for (const id of caller.type === 'Anonymous' ? owners : [caller.account, ...owners]) {
     const account = (await rows.get(accountTable, id))?.value;
     if (account?.sessionsSince !== undefined && (await isReservedForOwner(rows, caller, account)))
@@ -62,7 +63,7 @@ async function checkAccessKey({ rows, isDev }: RevocationParts, caller: Caller):
   if (accessKeyId === undefined || (type !== 'Root' && type !== 'IAMUser')) return {};
   const key = await rows.get(accessKeyTable, accessKeyId);
   if (key === undefined && isDev && type === 'Root') return {};
-  // An init file can create a key with the id of a deleted one.
+  // Also compare the owner, because an init file can create a key with the id of a deleted key.
   if (key?.value.status !== 'Active' || (key.value.user ?? key.value.account) !== principalId)
     throw unrecognized();
   return accessKeyTable.expect(key);
@@ -81,6 +82,7 @@ async function checkSession(
     account === undefined ? {} : accountTable.expect(account),
     person === undefined ? {} : personTable.expect(person),
   );
+  // A session of the root user has no user or role to check.
   if (claims.source === '') return unchanged;
   const source = await rows.get(userOrRoleTable, claims.source);
   if (source === undefined) throw unrecognized();
@@ -95,9 +97,9 @@ async function checkConsoleKey(rows: Rows, rowId: string): Promise<RowsChange> {
 
 /**
  * Returns whether the caller is locked out while the owner secures the account after a server theft. During
- * that time, only credentials that derive from the owner's recovery key may make changes. Otherwise an
- * attacker who can still assume a role could hide that permission while the owner reviews the account
- * (docs/internals/decisions/theft.md).
+ * that time, only credentials that derive from the owner's recovery key (a root access key issued after the
+ * theft) may make changes. Otherwise an attacker who can still assume a role could hide that permission while
+ * the owner reviews the account (docs/internals/decisions/theft.md).
  */
 async function isReservedForOwner(rows: Rows, { operatorCredential }: Caller, account: Account) {
   const theft = await getTheft(rows);

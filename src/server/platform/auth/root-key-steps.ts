@@ -6,7 +6,8 @@
 
 /**
  * Returns the profile name for the new key. It must be new, because the owner usually has the profiles from
- * the first join file, and `login` never replaces a profile.
+ * the account's first join file (the file of credentials that the operator hands out), and `login` never
+ * replaces a profile.
  */
 export const newRootProfile = (account: string): string => `new-root-${account}`;
 
@@ -18,7 +19,10 @@ export const secureWithIssuedKeyCommands = (account: string): readonly string[] 
   `lockholm account secure --profile ${newRootProfile(account)}`,
 ];
 
-/** With custodians, the key must be requested, and its file is encrypted to the account's recipient. */
+/**
+ * Returns the commands for a server with custodians, who must approve a request for the key. The key's file
+ * is encrypted to the account's registered recipient.
+ */
 const secureWithApprovedKeyCommands = (account: string): readonly string[] => [
   `lockholm account create-access-key ${account} --request key-${account}.json --by NAME --reason 'Replace stolen credentials'`,
   `lockholm login FILE --code CODE --profile ${newRootProfile(account)}`,

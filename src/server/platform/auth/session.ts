@@ -19,7 +19,7 @@ const PREFIX = 'LKS1.';
 /** The maximum token length in characters. All request headers together are limited to 16 KiB. */
 export const MAX_TOKEN = 6144;
 
-/** The id of a role or user. Empty for the account's root. */
+/** Matches the claim `source`: the id of a role or user, or the empty string for the account's root. */
 const ENTITY_ID = /^[A-Z0-9]{0,64}$/;
 
 const HOUR_MS = 3_600_000;
@@ -33,7 +33,8 @@ const MAX_DURATIONS_MS: Readonly<Record<SessionClaims['type'], number>> = {
 };
 
 /**
- * The current session key, then the previous one if it is kept. `created` is in milliseconds since the epoch.
+ * The server's keys from which the secrets of sessions are derived: the current key, then the previous key if
+ * it is kept. `created` is in milliseconds since the epoch.
  */
 export type SessionKeys = readonly { readonly id: number; readonly created: number }[];
 

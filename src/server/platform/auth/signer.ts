@@ -14,8 +14,8 @@ import { findPersonRow, isEndedByRemoval } from './people.ts';
 import { type SessionKeys, sessionCaller } from './session.ts';
 
 /**
- * The owner of a credential. The MACs identify the versions of the rows that were read, so that a cache can
- * detect changes.
+ * The owner of a credential. The MACs identify the versions of the database rows that were read, so that a
+ * cache can detect changes.
  */
 export interface Signer {
   readonly caller: Caller;
@@ -23,7 +23,7 @@ export interface Signer {
   readonly userMac?: string;
   /** For a session, the MAC of its account's row. */
   readonly accountMac?: string | undefined;
-  /** For a session that derives from a person, that person's row. */
+  /** For a session that derives from a single sign-on (SSO) user, that user's row. */
   readonly personRow?: Pick<Stored<object>, 'id' | 'mac'> | undefined;
 }
 
@@ -65,6 +65,7 @@ export async function findSessionSigner(
   const personRow = await findPersonRow(rows, claims);
   if (isEndedByRemoval(claims, personRow?.value) !== (wanted === 'removed')) return undefined;
   const read = { accountMac: account?.mac, personRow };
+  // An empty `source` means a session of the account's root user.
   if (claims.source === '') return { caller: sessionCaller(claims, undefined), ...read };
   const source = await rows.get(userOrRoleTable, claims.source);
   if (source?.value.account !== claims.account) return undefined;
@@ -80,6 +81,9 @@ export interface SignatureParts {
   readonly rows: Rows;
   readonly engine: Engine;
   readonly clock: Clock;
-  /** Called for every request of a session, so that a revocation also ends cached sessions. */
+  /**
+   * Returns the server's current keys for deriving session secrets. It is called for every request of a
+   * session, so that a revocation also ends cached sessions.
+   */
   readonly sessionKeys: () => SessionKeys;
 }

@@ -23,6 +23,8 @@ async function verifyAccessKey(
   const signer = key && (await findKeySigner(key, rows));
   if (key === undefined || signer === undefined) throw unrecognized();
   const binding = encodeBinding(accessKeyBinding(accessKeyId, key.value));
+  // This token is the encrypted secret of the access key. The engine decrypts it only with the matching
+  // binding.
   const token = Buffer.from(key.value.token, 'base64');
   const { valid } = await engine.call('verifySignatureV2', { binding, token, message, signature });
   if (!valid) throw mismatch(message);

@@ -4,7 +4,7 @@
  */
 import type { ConditionValues } from '../../../base/aws/call.ts';
 
-/** Tags in any of the forms that AWS's APIs use. Some models require neither key nor value. */
+/** Tags in any of the forms that AWS's APIs use. Some of AWS's API models require neither key nor value. */
 export type AnyTags =
   | readonly { readonly Key?: string | undefined; readonly Value?: string | undefined }[]
   | readonly { readonly TagKey: string; readonly TagValue: string }[]

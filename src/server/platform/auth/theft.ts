@@ -6,6 +6,8 @@
  * the seal rotation that follows the report. That includes all access keys, with which the attacker can add
  * credentials and permissions even after the rotation. So each account has a second, later time: when its
  * owner secured it.
+ *
+ * An HSM *family* is a cluster together with the clusters that were restored from its backups.
  */
 
 import type { Rows, RowsChange, Stored } from '../database/rows-contract.ts';
@@ -20,13 +22,13 @@ export interface Theft {
   readonly reported: number;
   /** When the stolen seal was replaced. Absent until then. */
   readonly rotated?: number;
-  /** The `rotated` of the theft before this one. */
+  /** When the seal was replaced after the previous theft. */
   readonly formerRotated?: number;
   /** The ids of the HSM clusters that attackers may have created after earlier thefts. */
   readonly suspectClusters?: readonly string[];
   /**
-   * The HSM families that existed at the rotation. The stolen seal unlocks any of them that uses automatic
-   * unlock.
+   * The HSM families that existed at the rotation. The stolen seal unlocks each such family that uses
+   * automatic unlock.
    */
   readonly families?: readonly string[];
   /**
@@ -34,7 +36,7 @@ export interface Theft {
    * now.
    */
   readonly openedFamilies?: readonly string[];
-  /** The `getAuthorityKeyHash` of the local certificate authority at the rotation. */
+  /** The hash of the public key that the local certificate authority had at the rotation. */
   readonly authority?: string;
 }
 
@@ -43,7 +45,7 @@ type AccountTimes = Pick<Account, 'created' | 'secured'>;
 const theftTable = settingTable.as<Theft>();
 const ROW_ID = 'theft';
 
-/** Returns the latest theft. It covers every earlier one. */
+/** Returns the latest theft. Its record also covers every earlier theft. */
 export const getTheft = async (rows: Pick<Rows, 'get'>): Promise<Theft | undefined> =>
   (await rows.get(theftTable, ROW_ID))?.value;
 
@@ -122,8 +124,8 @@ export function findSuspectClusters(
 }
 
 /**
- * Returns whether this is a root access key that the attacker has never seen: one that the operator or
- * `CreateRecoveryKey` has issued since the rotation. Only such keys have their own id as
+ * Returns whether this is a *recovery key*: a root access key that the attacker has never seen, because the
+ * operator or `CreateRecoveryKey` has issued it since the rotation. Only such keys have their own id as
  * `operatorCredential`.
  */
 export const isRecoveryKey = (theft: Theft, { id, value }: Stored<AccessKey>): boolean =>

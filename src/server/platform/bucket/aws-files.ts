@@ -1,7 +1,7 @@
 /**
  * Parses the AWS credentials files that the server's configuration names (AWS SDKs and Tools reference guide,
- * "Shared config and credentials files"). The CLI uses base/aws/profiles/ instead, which the server cannot do
- * because it never loads the AWS SDK.
+ * "Shared config and credentials files"). The CLI has its own parser in base/aws/profiles/. The server cannot
+ * use that parser, because it never loads the AWS SDK.
  */
 import type { AwsCredentials } from '../../../base/aws/credentials.ts';
 

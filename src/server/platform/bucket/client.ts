@@ -24,7 +24,7 @@ export interface BucketOptions extends Partial<RetryLimits> {
   readonly progress?: () => void;
 }
 
-/** The byte range of a read, and the signal that cancels it. */
+/** The byte range of a read, and the signal that cancels the read. */
 export interface ReadOptions {
   readonly start?: number;
   /**
@@ -120,6 +120,7 @@ export class BucketClient {
           yield chunk;
         }
       } catch (error) {
+        // Reset the retry limits if the download has made progress since the last failure.
         if (at - progress >= 64 * 1024) [retry, progress] = [this.#transport.retrier(request), at];
         await retry(error);
       } finally {
@@ -148,7 +149,7 @@ export class BucketClient {
     return Buffer.concat(chunks);
   }
 
-  /** Returns an object's size in bytes, or undefined if it or the bucket is missing. */
+  /** Returns an object's size in bytes, or undefined if the object or the bucket is missing. */
   size(key: string): Promise<number | undefined> {
     return this.#transport.call({ method: 'HEAD', key, accept: [404] }, (reply) =>
       reply.statusCode === 404 ? undefined : parseSize(reply.headers['content-length']),

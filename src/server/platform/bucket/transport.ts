@@ -80,7 +80,7 @@ export class Payload {
 
 export interface BucketRequest {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
-  /** Relative to the prefix. Absent for a request to the bucket. */
+  /** The object key, relative to the prefix. It is absent for a request to the bucket itself. */
   readonly key?: string;
   readonly query?: S3Query;
   readonly headers?: Readonly<Record<string, string>>;
@@ -316,6 +316,8 @@ export class Transport {
       const options = { method, path, headers, ca, signal, timeout: stallMs };
       const call = startRequest(this.#endpoint, this.#agent, options);
       const stop = () => call.destroy(stalled());
+      // Allow one stall period for each 64 KiB of the body, plus two periods for the connection and the
+      // reply.
       const deadline = setTimeout(stop, stallMs * (2 + body.size / PROGRESS_BYTES));
       call.on('timeout', stop).on('error', reject);
       call.on('close', () => {
@@ -325,7 +327,8 @@ export class Transport {
       call.on('response', (reply) => {
         clearTimeout(deadline);
         call.off('timeout', stop);
-        // A store that answers before it has the body may never read the rest.
+        // Close the connection if the request is unfinished. A store that answers before it has the body may
+        // never read the rest.
         reply.on('close', () => call.writableFinished || call.destroy());
         resolve(reply);
       });

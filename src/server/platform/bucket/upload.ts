@@ -10,7 +10,10 @@ import { parseXml, writeXml } from '../api/rest-xml/xml.ts';
 import { BucketError } from './errors.ts';
 import { type BucketRequest, Payload, type Transport } from './transport.ts';
 
-/** The part size. S3 clients send parts of 8 MiB, and each should still fit one request after encryption. */
+/**
+ * The part size. S3 clients send parts of 8 MiB, and each such part should still fit one request after
+ * encryption.
+ */
 export const PART_BYTES = 8 * 1024 ** 2 + 256 * 1024;
 const MAX_PARTS = 10_000;
 const PARTS_IN_FLIGHT = 3;
@@ -50,7 +53,7 @@ export interface PartMemory {
  *
  * The size of a part is not known until it is complete. If parts took their memory piece by piece, they could
  * all be half full and wait for each other. So a part takes PART_BYTES at once, and returns what it does not
- * need before it is sent. All requests are then equal, so small uploads cannot keep a large one waiting.
+ * need before it is sent. All requests are then equal, so small uploads cannot keep a large upload waiting.
  */
 export class PartBudget {
   readonly #accountBytes: number;
@@ -180,7 +183,7 @@ export class Upload {
       if (!headers.etag || headers.etag.length > 256) throw new Error('the reply has no ETag');
       return headers.etag;
     });
-    // The rejection is reported when the ETag is awaited.
+    // Ignore a rejection here. It is reported when the ETag is awaited.
     etag
       .then(
         () => this.#onSent?.(body.chunks),
@@ -216,7 +219,7 @@ export class Upload {
       accept: [404, 412],
     };
     const status = await this.#transport.call(request, async (reply) => {
-      // A completion can fail after its status 200 was sent.
+      // Parse the body, because a completion can fail after its status 200 was sent.
       if (reply.statusCode === 200)
         parseXml(await this.#transport.buffer(reply, MAX_REPLY_BYTES), 'CompleteMultipartUploadResult');
       return reply.statusCode;
@@ -229,6 +232,7 @@ export class Upload {
     );
   }
 
+  /** Whether the stored object was written by this upload, in an attempt whose response was lost. */
   #isOwn(): Promise<boolean> {
     const request = { ...this.#target, method: 'HEAD', accept: [404] } as const;
     return this.#transport.call(request, ({ headers }) => headers[WRITE_ID] === this.#metadata[WRITE_ID]);

@@ -1,6 +1,7 @@
 /**
- * Keeps a node's row cache consistent with the other nodes of a cluster. Before each API call, the node reads
- * the database's change feed, so the call sees every change that any node has acknowledged.
+ * Keeps a node's cache of database rows consistent with the other nodes of a cluster. Before each API call,
+ * the node reads the database's change feed (the list of changed rows), so the call sees every change that
+ * any node has acknowledged.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../base/errors.ts';
@@ -37,7 +38,7 @@ export class CatchUp {
   readonly #waitMs: () => number;
   readonly #stopIdleRuns = repeat(IDLE_MS, () => this.run().catch(() => undefined));
   #lastWait: Wait | undefined;
-  /** When the first wait since the last answer began, by `performance.now`. */
+  /** When the first wait since the database's last reply began, by `performance.now`. */
   #unansweredSince: number | undefined;
   #isFailing = false;
   #isStopped = false;

@@ -1,5 +1,5 @@
 /**
- * Computes each row's entry in the ledger, which counts the rows and bytes that each account uses
+ * Computes each database row's entry in the ledger, which counts the rows and bytes that each account uses
  * (docs/internals/decisions/ledger.md). A row's entry depends on that row alone. A commit adds the entries of
  * the rows that it writes and subtracts those of the rows that it replaces, so the ledger always equals the
  * sum over all rows.
@@ -41,7 +41,10 @@ export const sumRowCounts = (entries: readonly LedgerEntry[]): number =>
 export const bytesOf = ({ rowBytes, contentBytes, provisionedBytes }: Amounts): number =>
   rowBytes + contentBytes + provisionedBytes;
 
-/** Charges the account with which a row's id begins. A row whose id begins otherwise is the server's. */
+/**
+ * Charges the account with which a row's id begins. If the id begins with no account, the row belongs to the
+ * server, and is not charged.
+ */
 export const toAccountOfId: Charges<object> = {
   of({ id }) {
     const account = parseAccountId(id.split('/', 1)[0] ?? '');
@@ -54,7 +57,10 @@ export const toAccountOfRow: Charges<{ readonly account: string }> = {
   of: ({ value: { account } }) => ({ account }),
 };
 
-/** A recount also reads forged rows, whose amounts must not make its commit fail. */
+/**
+ * Treats an invalid amount as 0. A recount of the ledger also reads forged rows, whose amounts must not make
+ * its commit fail.
+ */
 const amountOf = (amount = 0): number => (Number.isFinite(amount) ? amount : 0);
 
 /** Returns the entry of one row, negated if `sign` is -1, or undefined if no account pays for it. */
@@ -80,8 +86,9 @@ export function entryOf(
 }
 
 /**
- * Like `entryOf`, for a row whose content is unknown. It covers only tables with tallies: their row ids name
- * the bucket, so their row counts stay exact. The other amounts need a recount.
+ * Like `entryOf`, for a row whose content is unknown. It covers only tables with tallies (row counts by S3
+ * bucket), because their row ids name the bucket, so their row counts stay exact. The other amounts need a
+ * recount.
  */
 export const entryOfDamaged = (
   table: TableName,
@@ -99,7 +106,7 @@ const refundOf = (
 ) => (value === undefined ? entryOfDamaged(table, charges, id, -1) : entryOf(table, charges, id, value, -1));
 
 /**
- * Returns an entry for each row that a change writes, and a negative one for each row that it replaces or
+ * Returns an entry for each row that a change writes, and a negative entry for each row that it replaces or
  * deletes.
  */
 export function entriesOf({ put = [], delete: deleted = [] }: RowsChange): readonly LedgerEntry[] {

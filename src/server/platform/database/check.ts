@@ -1,12 +1,12 @@
 /**
- * Checks that every store makes before it reads or writes. A malformed change is a programming error, so
- * these functions throw RangeError, not StoreError.
+ * Validates the arguments of database reads and writes, for both SQLite and PostgreSQL. A malformed change is
+ * a programming error, so these functions throw RangeError, not StoreError.
  */
 import type { RowRef, StoreChange, TableName } from './contract.ts';
 
 /**
- * Enough for a bucket name, the longest S3 key as encoded in version rows, and a version. PostgreSQL limits
- * an index entry to 2,704 bytes.
+ * The maximum size of a row id. It is enough for a bucket name, the longest S3 key as encoded in version
+ * rows, and a version. PostgreSQL limits an index entry to 2,704 bytes.
  */
 const ID_BYTES = 2304;
 const TABLE_NAME = /^[a-z][a-z0-9-]{0,62}$/;
@@ -40,7 +40,8 @@ export function checkLimit(limit: number): void {
 }
 
 /**
- * Throws unless the position is a decimal of at most 18 digits, which fits SQLite's and PostgreSQL's 64 bits.
+ * Throws unless the position (a commit's sequence number) is a decimal of at most 18 digits, which fits
+ * SQLite's and PostgreSQL's 64 bits.
  */
 export function checkPosition(position: string): void {
   if (!/^(?:0|[1-9][0-9]{0,17})$/.test(position))

@@ -1,11 +1,11 @@
-/** Handles commits that lost to a concurrent change. Such a commit wrote nothing. */
+/** Handles database commits that lost to a concurrent change. Such a commit wrote nothing. */
 import { randomInt } from 'node:crypto';
 import { retry } from '../../../base/scheduling/retry.ts';
 import { StoreError } from './contract.ts';
 
 /**
- * The limit is high because another node with a queue of changes to one row commits them back to back, and
- * wins every conflict until its queue is empty.
+ * The maximum number of attempts. It is high because another node with a queue of changes to one row commits
+ * them back to back, and wins every conflict until its queue is empty.
  */
 const MAX_ATTEMPTS = 64;
 /** The longest wait before an attempt grows by this much with each conflict. */
@@ -16,7 +16,10 @@ const MAX_BACKOFF_MS = 40;
 export const isConflict = (error: unknown): boolean =>
   error instanceof StoreError && error.code === 'conflict';
 
-/** Rethrows any error but a conflict. Pass it to `catch` if the concurrent change does the same work. */
+/**
+ * Rethrows any error but a conflict. Pass this function to `catch` if the concurrent change does the same
+ * work.
+ */
 export function ignoreConflict(error: unknown): void {
   if (!isConflict(error)) throw error;
 }

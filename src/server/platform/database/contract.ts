@@ -51,8 +51,8 @@ export interface CommitEvent {
  */
 export interface LogBatch {
   /**
-   * PostgreSQL assigns the id itself. With SQLite the caller assigns it, because the journal's spool file
-   * uses the same sequence of ids.
+   * PostgreSQL assigns the id itself. With SQLite the caller assigns it, because the audit log's write-ahead
+   * file (the spool) uses the same sequence of ids.
    */
   readonly id?: bigint;
   readonly data: Uint8Array;
@@ -80,7 +80,10 @@ export interface RowRange extends IdRange {
   readonly table: TableName;
 }
 
-/** The quantities that the ledger counts: docs/internals/decisions/ledger.md. */
+/**
+ * The quantities that the *ledger*, the record of each account's usage, counts:
+ * docs/internals/decisions/ledger.md.
+ */
 export interface Amounts {
   readonly rowCount: number;
   readonly rowBytes: number;
@@ -88,6 +91,7 @@ export interface Amounts {
   readonly contentBytes: number;
   /** The sizes of volumes and snapshots, whether or not their blocks have been written. */
   readonly provisionedBytes: number;
+  /** The number of HSMs, each of which is a process. */
   readonly processes: number;
 }
 
@@ -136,15 +140,19 @@ export interface StoreChange {
    */
   readonly announce?: readonly RowRef[];
   /**
-   * Rows to write verbatim, and to announce. The audit log records no new state for them. So a row that
-   * authorization depends on is refused if it is repaired to any state but the one in the audit log.
+   * Rows to write verbatim. They are also listed in the change feed, as with `announce`. The audit log
+   * records no new state for them. So a row that authorization depends on is refused if it is repaired to any
+   * state but the one in the audit log.
    */
   readonly repairs?: readonly RowRepair[];
   /** Amounts to add to the ledger. The addition is unconditional, so it causes no conflict. */
   readonly entries?: readonly LedgerEntry[];
-  /** Like `entries`, for the tallies. */
+  /** Amounts to add to the tallies, which are named counts of the rows in each S3 bucket. */
   readonly tallies?: readonly TallyEntry[];
-  /** The journal's wrapper of the store turns this event and `copies` into `batch`. */
+  /**
+   * The audit event of the change. The audit log's wrapper of the store turns this event and `copies` into
+   * `batch`.
+   */
   readonly event?: CommitEvent;
   readonly copies?: readonly CommitEvent[];
   /** The store inserts this batch in the same transaction as the rows. */
@@ -175,19 +183,20 @@ export function isInState(
 export const eventsOf = ({ event, copies = [] }: StoreChange): readonly CommitEvent[] =>
   event === undefined ? copies : [event, ...copies];
 
-/** `position` counts commits in commit order, as a decimal string. */
+/** The result of a commit. Its `position` is the commit's sequence number, as a decimal string. */
 export interface CommitResult {
   readonly position: string;
 }
 
+/** An entry of the change feed: one row that the commit at `position` has changed. */
 export interface ChangeEntry extends RowRef {
   readonly position: string;
-  /** 0 when the row was deleted. */
+  /** The row's new version, or 0 if the row was deleted. */
   readonly version: number;
 }
 
 export interface ScanOptions {
-  /** Exclusive: ids after this one, compared by bytes. */
+  /** The scan returns only ids that sort after this id, in byte order. */
   readonly after?: string;
   readonly limit: number;
 }
@@ -234,7 +243,7 @@ export interface Store {
   scan(table: TableName, prefix: string, options: StoreScanOptions): Promise<readonly Row[]>;
   /** Returns how many rows a scan of all pages would find. Rows that change meanwhile may count or not. */
   count(table: TableName, prefix: string): Promise<number>;
-  /** Sums the ledger for one account, or for each. An account without entries is left out. */
+  /** Sums the ledger for one account, or for every account. An account without entries is left out. */
   usage(account?: string): Promise<readonly AccountUsage[]>;
   /** Returns the tallies of a bucket, from one snapshot. */
   tallies(bucket: string): Promise<readonly StoredTally[]>;
@@ -254,7 +263,7 @@ export interface Store {
   /**
    * Makes deleted secrets, except those of objects, unrecoverable from the store's files. Its cost MUST NOT
    * grow with the store. Returns `pending` if the erasure is complete only after a rotation of the domain
-   * key.
+   * key, which encrypts the stored secrets.
    */
   erase(): Promise<'erased' | 'pending'>;
   /** Like `erase`, for the deleted rows of all tables. It may rewrite the store, while commits wait. */

@@ -1,10 +1,10 @@
 /**
- * How reads handle damaged rows. A damaged row counts as unknown, never as absent:
+ * Defines how reads handle damaged database rows. A damaged row counts as unknown, never as absent:
  * docs/internals/decisions/damage-containment.md.
  *
  * `get` and `scan` reject if they read a damaged row, so code that does not handle damage fails closed. Code
- * that can continue opts in with `scanPastDamage`, which returns a `DamagedRow` in the row's place. That has
- * no value, so the compiler forces the caller to handle it.
+ * that can continue opts in with `scanPastDamage`, which returns a `DamagedRow` in the row's place. A
+ * `DamagedRow` has no `value`, so the compiler forces the caller to handle it.
  */
 import type { RowRef } from './contract.ts';
 import { RowError } from './row-error.ts';
@@ -39,7 +39,10 @@ export function ignoreDamage(error: unknown): undefined {
 /** The most reports that are queued while there is no listener. An attacker can damage any number of rows. */
 const MAX_WAITING = 1000;
 
-/** Notifies listeners, such as the scrub, each time that a read finds a damaged item. */
+/**
+ * Notifies listeners, such as the scrub (the background job that repairs damage), each time that a read finds
+ * a damaged item.
+ */
 export class DamageReports<Item = RowRef> {
   readonly #listeners = new Set<(item: Item) => void>();
   readonly #waiting = new Map<string, Item>();

@@ -5,9 +5,9 @@ import { joinChanges, type Table } from './table.ts';
 const PAGE = 1000;
 
 /**
- * Returns the change that deletes the obsolete rows of one page, for a job that has more of them than one
- * commit should delete. `next` is the `after` of the following page, and absent after the last. A damaged row
- * stays, because it may not be obsolete.
+ * Returns the change that deletes the obsolete rows in one page of a database scan. Use it in a job that has
+ * too many rows to delete in one commit. `next` is the `after` of the following page, and is undefined after
+ * the last page. A damaged row stays, because it may not be obsolete.
  */
 export async function deletePage<Row>(
   rows: Rows,

@@ -1,11 +1,14 @@
 /**
- * Confirms that a scan was complete, before a job deletes the data that the scan did not refer to:
+ * Confirms that a database scan was complete, before a job deletes the data that the scan did not refer to:
  * docs/internals/decisions/deletion-evidence.md.
  *
  * A MAC shows that a row is intact, but not that a scan has returned every row. One wrong bit in an index can
- * hide most of a table without any error. The ledger of usage is independent evidence, because each commit
- * updates its row counts in other pages. Rows and counts are read from one snapshot, so they match exactly
- * even while the server is busy.
+ * hide most of a table without any error. The *ledger*, which counts each account's rows, is independent
+ * evidence, because each commit updates those counts in other database pages. Rows and counts are read from
+ * one snapshot, so they match exactly even while the server is busy.
+ *
+ * *Content* is the data outside the database, such as objects. A *recount* recomputes the ledger from all
+ * rows.
  */
 
 import type { Log } from '../../../base/log.ts';
@@ -105,7 +108,8 @@ export class DeletionGuard {
     const result = await work({ scan: (table) => this.#scan(readSnapshot, table, recount) }).finally(() =>
       readSnapshot.close(),
     );
-    // A recount takes its counts from the same index, so they are evidence only if that index is intact.
+    // Verify the database once after each recount. A recount takes its counts from the same index, so they
+    // are evidence only if that index is intact.
     const latest = await this.#requireCounts();
     if (latest !== this.#verifiedRecount) await store.verify();
     this.#verifiedRecount = latest;
@@ -144,7 +148,7 @@ export class DeletionGuard {
     const counted = sumRowCounts(entries);
     if (found === counted) return;
     const { store } = this.#parts;
-    // If the structure is damaged, the store reports that as the cause.
+    // Start an integrity check, so that a damaged structure is reported as the cause.
     void store.verify().catch(() => undefined);
     throw this.report({
       description:

@@ -1,4 +1,4 @@
-/** Erases deleted secrets from the store's files, and reports failures to the operator. */
+/** Erases deleted secrets from the database's files, and reports failures to the operator. */
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
@@ -7,7 +7,7 @@ import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
 import { type Store, StoreError } from './contract.ts';
 
 export interface Eraser {
-  /** Concurrent calls share one run. A failure is logged before the call rejects. */
+  /** Runs an erasure. Concurrent calls share one run. A failure is logged before the call rejects. */
   readonly erase: () => Promise<void>;
   /** Returns why the last run failed, or undefined if it did not. */
   readonly problem: () => string | undefined;

@@ -1,4 +1,6 @@
-/** Dispatches the change feed, the list of rows that each commit has changed, to listeners by table. */
+/**
+ * Dispatches the change feed, the list of database rows that each commit has changed, to listeners by table.
+ */
 
 import type { TableName } from './contract.ts';
 import { outsideTerm } from './leader.ts';
@@ -16,17 +18,21 @@ export class FeedListeners implements ChangeFeed {
     return () => void this.#listeners.delete(entry);
   };
 
-  /** Calls the listeners in the order in which they were added, and waits for each. */
+  /**
+   * Calls the listeners in the order in which they were added, and waits for each. `unknown` means that any
+   * row may have changed.
+   */
   async notify(changes: TableChanges): Promise<void> {
     if (changes !== 'unknown' && changes.length === 0) return;
     const byTable = changes === 'unknown' ? undefined : Map.groupBy(changes, ({ table }) => table);
     for (const { table, listener } of this.#listeners) {
       const own = byTable === undefined ? 'unknown' : byTable.get(table);
+      // Every node needs the listeners, so their commits must not depend on this node being the leader.
       if (own !== undefined) await outsideTerm(() => listener(own));
     }
   }
 }
 
-/** Whether a row may have been deleted. */
+/** Whether a row may have been deleted. Version 0 marks a deletion. */
 export const hasDeletion = (changes: TableChanges): boolean =>
   changes === 'unknown' || changes.some(({ version }) => version === 0);

@@ -1,5 +1,5 @@
 /**
- * Runs background work on one node, the leader, and fences a former leader's writes
+ * Runs background work on one node, the leader, and blocks a former leader's writes
  * (docs/internals/decisions/high-availability.md). API calls never depend on the leader.
  *
  * A *term* is one node's period as the leader. It is carried in the asynchronous context, so every commit
@@ -27,7 +27,10 @@ export interface Leader {
   whileLeading(work: LeaderWork): () => Promise<void>;
 }
 
-/** The row that commits require, and the error message for when it has changed. */
+/**
+ * The database row that must be unchanged for a commit to succeed, and the error message if it has changed. A
+ * term is represented by such a row.
+ */
 interface RequiredRow {
   row: RowState | undefined;
   readonly lost: string;
@@ -55,7 +58,7 @@ export async function whileHolding(row: RowState, lost: string, work: () => Prom
  */
 export const outsideTerm = <T>(work: () => T): T => currentTerm.run(undefined, work);
 
-/** Returns a store whose commits require the term in which they are made, if there is one. */
+/** Returns a store whose commits require the term in which they are made, if they are made in a term. */
 export function fenceCommits(store: Store): Store {
   return withCommit(store, async (change) => {
     const { row: term, lost } = currentTerm.getStore() ?? {};
@@ -63,7 +66,7 @@ export function fenceCommits(store: Store): Store {
     try {
       return await store.commit({ ...change, expect: [...(change.expect ?? []), term] });
     } catch (error) {
-      // Callers retry or ignore conflicts, so the loss of the term must be another error.
+      // Callers retry or ignore conflicts, so report the loss of the term as a different error.
       if (isConflict(error)) await requireTerm(store, term, lost);
       throw error;
     }
@@ -74,6 +77,7 @@ async function requireTerm(store: Pick<Store, 'get'>, term: RowState, lost = DEP
   if (!isInState(await store.get(term.table, term.id), term)) throw new StoreError('unavailable', lost);
 }
 
+/** Runs work inside a term, and confirms that the term has not ended. */
 type TermFence = Omit<Term, 'signal'>;
 
 /** Starts and stops the leader's work as terms begin and end. */
@@ -82,7 +86,7 @@ export class Leadership implements Leader {
   readonly #works = new Map<{ readonly work: LeaderWork }, (() => Promise<void>) | undefined>();
   #fence: TermFence | undefined;
 
-  /** Returns the leader of a store that has one server. It always leads, and adds nothing to commits. */
+  /** Returns the leadership of a single server. It always leads, and adds nothing to commits. */
   static sole(): Leadership {
     const leadership = new Leadership();
     leadership.#fence = { run: (work) => work(), confirm: async () => undefined };

@@ -23,6 +23,6 @@ export const usageSql = (ledger: string, precondition = 'true'): string => `
     WHERE own.account BETWEEN $1 AND $2 AND own.bucket <> '' AND inside.account = '' AND inside.bucket = own.bucket
   ) entries WHERE ${precondition} GROUP BY payer ORDER BY payer`;
 
-/** Returns the arguments of `usageSql` for one account, or for all. */
+/** Returns the arguments of `usageSql` for one account, or for all accounts. */
 export const accountRange = (account: string | undefined): readonly [first: string, last: string] =>
   account === undefined ? ['000000000000', '999999999999'] : [account, account];

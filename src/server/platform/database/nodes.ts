@@ -1,6 +1,6 @@
 /**
- * The tables in which the nodes of a high-availability cluster publish their heartbeats and name their
- * leader: docs/internals/formats/nodes.md.
+ * The database tables in which the nodes of a high-availability cluster publish their heartbeats and name
+ * their leader: docs/internals/formats/nodes.md.
  */
 
 import type { Rows, Stored } from './rows-contract.ts';
@@ -27,11 +27,11 @@ export interface NodeRecord extends NodeFacts {
   /** The time of its last heartbeat. */
   readonly seen: number;
   readonly isClockOff: boolean;
-  /** How many other nodes were alive or expected back. The first heartbeat lacks it. */
+  /** How many other nodes were alive or expected back. The node's first heartbeat has no such count. */
   readonly peers?: number;
 }
 
-/** The properties of a table that describes the running nodes, and that no backup has. */
+/** The properties of a table that describes the running nodes, and that is excluded from backups. */
 export const ofRunningNodes = {
   sinceSchema: 9,
   secret: 'none',
@@ -43,17 +43,20 @@ export const ofRunningNodes = {
   charges: 'none',
 } as const;
 
-/** The id is the node's name. */
+/** The nodes, keyed by name. */
 export const nodeTable = defineTable<NodeRecord>({ name: 'node', ...ofRunningNodes });
 
 /**
- * The row `LEADER_ROW` names the leader, and its version numbers the terms. It is deleted only if it is
- * damaged.
+ * The row `LEADER_ROW` names the leader, and the row's version numbers the leaders' terms of office. The row
+ * is deleted only if it is damaged.
  */
 export const leaderTable = defineTable<{ readonly node: string }>({ name: 'leader', ...ofRunningNodes });
 export const LEADER_ROW = 'leader';
 
-/** A row for each generation of the seal whose keys are being replaced, or were. The id is its number. */
+/**
+ * Marks each generation of the seal that has been rotated out, or is being rotated out. The id is the
+ * generation's number. A node that still uses such a generation cannot commit.
+ */
 export const endedSealTable = defineTable<object>({ name: 'ended-seal', ...ofRunningNodes });
 
 /** A node that has sent no heartbeat for this long counts as dead, and loses the lead. */
@@ -76,7 +79,7 @@ export function isReplaced(node: NodeRecord, all: readonly Stored<NodeRecord>[],
 
 /**
  * Returns all nodes. A node whose row is damaged is omitted, as if its row had been removed. That is safe,
- * because fencing does not depend on this list.
+ * because the blocking of a former leader's commits does not depend on this list.
  */
 export const listNodes = (rows: Rows): Promise<readonly Stored<NodeRecord>[]> =>
   Array.fromAsync(scanSkippingDamage(rows, nodeTable, ''));
@@ -93,9 +96,12 @@ export async function liveNodes(rows: Rows): Promise<readonly Stored<NodeRecord>
 /** The state of the job runner, which the leader publishes in its row. */
 export interface JobStatus {
   readonly running: number;
-  /** `held`: destructive jobs are due, and wait because the clock is in doubt. */
+  /**
+   * Whether the system clock is trusted. It is `doubted` after a jump, and `held` if destructive jobs are due
+   * and wait because of that doubt.
+   */
   readonly clock: 'trusted' | 'doubted' | 'held';
-  /** Kinds of jobs that wait. */
+  /** The kinds of jobs that are due, but are held back. */
   readonly held: readonly string[];
   /** Kinds of jobs whose last run in this process failed, if there are any. */
   readonly failing?: readonly string[];

@@ -24,8 +24,9 @@ function hasOldSchema(data: string): boolean {
 }
 
 /**
- * Returns whether 0.5.0 has restored a backup of 0.3.0 here, but has not started on it. The database then has
- * a supported schema, but the audit log is still in `.log` files, which this version would ignore.
+ * Returns whether 0.5.0 has restored a backup of version 0.3.0 into this folder, but has not yet run a server
+ * on it. The database then has a supported schema, but the audit log is still in `.log` files, which this
+ * version would ignore.
  */
 async function hasOldRestoredLog(data: string): Promise<boolean> {
   if (!existsSync(pendingRestorePath(data))) return false;

@@ -9,7 +9,7 @@ import { type Renewal, settingTable } from './table.ts';
 export interface PendingRenewal extends Renewal {
   /** When the rotation began, in milliseconds since the epoch. */
   readonly time: number;
-  /** The tables whose rows are all renewed. */
+  /** The database tables whose rows are all renewed. */
   readonly done: readonly string[];
   /** Why the renewal is not complete. */
   readonly obstacle: string;

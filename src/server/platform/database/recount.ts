@@ -1,12 +1,12 @@
 /**
- * Recomputes the ledger (usage by account) and the tallies (row counts by bucket) from all rows, while other
- * calls and nodes keep committing.
+ * Recomputes the ledger (usage by account) and the tallies (row counts by bucket) from all database rows,
+ * while other calls and nodes keep committing.
  *
  * These sums become wrong when rows change without a commit: in a migration, a restore, or an edit from
  * outside. A recount reads the rows and the sums from one read snapshot, and commits the difference. Later
  * commits add their own entries, so the difference stays correct. It must be added only once, so the same
- * commit replaces the snapshot's version of the row in `countTable`. A roll forward deletes that row, so a
- * running recount starts over.
+ * commit replaces the snapshot's version of the row in `countTable`. Rolling the database forward from its
+ * backup deletes that row, so a running recount starts over.
  *
  * The row counts are also the evidence that no row is missing (deletion-guard.ts). So a recount lowers no
  * count unless the database's structure is intact. Only `recount`, which the operator requests, lowers the
@@ -23,9 +23,12 @@ import { checkTallies, TallySums } from './tallies.ts';
 import { COMPLETE, type TallyEntry } from './tally-contract.ts';
 
 interface LastCount {
-  /** The position of the recount's read snapshot. */
+  /** The number of the last commit in the recount's read snapshot. */
   readonly position: string;
-  /** Absent if a version without tallies has counted, or if the first recount has not ended. */
+  /**
+   * Set once a recount has computed the tallies. It is absent if an earlier version without tallies did the
+   * recount, or if the first recount has not ended.
+   */
   readonly hasTallies?: true;
 }
 
@@ -68,8 +71,8 @@ export async function lastRecount(store: Pick<Store, 'get'>): Promise<string | u
 }
 
 /**
- * Whether an entry counts the objects, uploads or parts of a bucket. A restore or a roll forward resets those
- * counts, so even before a recount they are too high only if rows are missing.
+ * Whether a ledger entry counts the objects, uploads or parts of a bucket. A restore or a roll forward resets
+ * those counts, so even before a recount they are too high only if rows are missing.
  */
 export const isInBucket = ({ account }: LedgerEntry): boolean => account === '';
 
@@ -148,7 +151,8 @@ async function correct(
 /**
  * Marks the buckets whose tallies are damaged as incomplete, because the store drops no tally of an
  * incomplete bucket. Otherwise a count that is too low could reach zero during the recount. The store would
- * then drop the tally with its peak, which may belong to a row that is newer than the snapshot.
+ * then drop the tally with its peak (its highest recorded value), which may belong to a row that is newer
+ * than the snapshot.
  */
 async function markDamagedAsIncomplete({ store, rows }: RecountParts): Promise<void> {
   const readSnapshot = await store.readSnapshot();

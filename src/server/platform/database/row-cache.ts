@@ -1,7 +1,7 @@
 /**
- * The cache of one table, which stays correct while loads and commits of a row overlap. A load that began
- * before a change of its row may return the old version, so its result never enters the cache. If the order
- * of two changes is unknown, the row is evicted and read again.
+ * The cache of one database table, which stays correct while loads and commits of a row overlap. A load that
+ * began before a change of its row may return the old version, so its result never enters the cache. If the
+ * order of two changes is unknown, the row is evicted and read again.
  */
 import { LruCache } from '../../../base/lru-cache.ts';
 import type { SizedRow } from './row-content.ts';
@@ -65,8 +65,9 @@ export class RowCache {
   }
 
   /**
-   * Handles an entry of the change feed: the row has reached `version` (0: deleted), or already a later one.
-   * Versions suffice here, because the feed reports the deletion before they restart.
+   * Handles an entry of the change feed, the database's list of changed rows. The row has reached `version`
+   * or a later version; 0 means that it was deleted. Versions suffice here, because the feed reports the
+   * deletion before a row's version numbers restart.
    */
   changed(id: string, version: number): void {
     const cached = this.peek(id);

@@ -1,6 +1,6 @@
 /**
- * Encodes a row's content as canonical JSON in UTF-8. Decoded values are frozen, because the cache shares
- * them.
+ * Encodes a database row's content as canonical JSON in UTF-8. Decoded values are frozen, because the cache
+ * shares them.
  */
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Row } from './contract.ts';
@@ -11,7 +11,7 @@ import type { MacFacts, Stored } from './rows-contract.ts';
 /** Returns the bytes that are stored, and that the row MAC covers. */
 export const encodeContent = (value: object): Uint8Array => Buffer.from(canonicalJson(value));
 
-/** Returns the MAC in the form of `Stored.mac`. */
+/** Returns the MAC in base64. */
 export const macText = ({ mac }: Row): string => Buffer.from(mac).toString('base64');
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });
@@ -28,7 +28,7 @@ export function decodeRow<T>(row: Row): Stored<T> {
   return Object.freeze({ id, version, mac: macText(row), value: deepFreeze(value) as T });
 }
 
-/** Returns the `DamagedRow` for a row that is refused, or whose MAC is wrong. */
+/** Returns the `DamagedRow` for a row that contradicts the audit log, or whose MAC is wrong. */
 export const damagedRow = (row: Row): DamagedRow => ({
   id: row.id,
   fault: row.isRefused ? 'refused' : 'damaged',
@@ -50,7 +50,7 @@ export const sizedRow = (row: Row): SizedRow => ({
 });
 
 type Named = Pick<MacFacts, 'table' | 'id'>;
-/** How many further rows the message names, so that a line of the log stays readable. */
+/** How many further rows the message names, so that a line of the server log stays readable. */
 const NAMED = 10;
 
 /** Returns the error for a row with an invalid MAC. `more` lists other invalid rows from the same read. */

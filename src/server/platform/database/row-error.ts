@@ -1,4 +1,4 @@
-/** Thrown for a stored row that is not authentic or has malformed content. */
+/** Thrown for a database row that has a wrong MAC or malformed content. */
 export class RowError extends Error {
   override readonly name = 'RowError';
 }

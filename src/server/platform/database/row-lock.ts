@@ -1,6 +1,6 @@
 /**
- * A lock between the nodes of a cluster, stored as a row. It keeps several nodes from doing the same work at
- * once.
+ * A lock between the nodes of a cluster, stored as a database row. It keeps several nodes from doing the same
+ * work at once.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { ignoreConflict } from './conflict.ts';

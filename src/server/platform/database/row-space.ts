@@ -1,12 +1,12 @@
-/** Tracks the space that tenants' rows can still take, on the disk under SQLite or in PostgreSQL. */
+/** Tracks how much space is left for tenants' database rows, either on SQLite's disk or in PostgreSQL. */
 
 import { type FreeSpace, spaceForRows } from '../../../base/files/disk-space.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 
 export interface SpaceSource {
-  /** It may return the same object until it has measured again. */
+  /** Returns the free space. It may return the same object until it has measured again. */
   free(): FreeSpace;
-  /** Returns the bytes of deleted rows, which the database keeps for new ones. */
+  /** Returns the bytes of deleted rows, which the database keeps for new rows. */
   reusable(): Promise<number>;
 }
 

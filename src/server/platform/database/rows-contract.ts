@@ -27,7 +27,7 @@ export interface Stored<T> {
   readonly version: number;
   /** The row's MAC in base64. Compare it to detect a change: `version` restarts at 1 after a deletion. */
   readonly mac: string;
-  /** Deeply frozen. */
+  /** The row's content. It is deeply frozen. */
   readonly value: T;
 }
 
@@ -41,7 +41,7 @@ type Charge = Partial<Pick<Amounts, 'contentBytes' | 'provisionedBytes' | 'proce
     | { readonly account?: never; readonly bucket: string }
   );
 
-/** A tally in which a row counts once. */
+/** A tally (a named count of an S3 bucket's rows) in which a row counts once. */
 export type RowTally = Omit<TallyEntry, 'count'>;
 
 /** How a table's rows count towards the ledger (usage by account) and the tallies (row counts by bucket). */
@@ -73,9 +73,9 @@ export interface RowsChange {
     readonly value: object;
   })[];
   readonly delete?: readonly (WrittenRow & { readonly read: Stored<object> | DamagedRow | 'index-entry' })[];
-  /** The entries for the ledger. By default they are computed from `put` and `delete`. */
+  /** The changes to the ledger (usage by account). By default they are computed from `put` and `delete`. */
   readonly entries?: readonly LedgerEntry[];
-  /** Like `entries`, for the tallies. */
+  /** Like `entries`, for the tallies (row counts by bucket). */
   readonly tallies?: readonly TallyEntry[];
   readonly event?: CommitEvent;
   /** Work that must succeed before the commit, such as writing a file that a row refers to. */
@@ -133,21 +133,21 @@ export interface MacFacts extends Omit<Row, 'table' | 'mac'> {
 export interface RowAuthenticator {
   /** One MAC for each row, in order. */
   authenticate(rows: readonly MacFacts[]): Promise<readonly Uint8Array[]>;
-  /** One answer for each row, in order. */
+  /** Returns for each row, in order, whether its MAC is valid. */
   verify(rows: readonly (MacFacts & Pick<Row, 'mac'>)[]): Promise<readonly boolean[]>;
 }
 
 export interface LogAuthenticator extends RowAuthenticator {
   /**
-   * Returns the key with which a writer of the journal authenticates its batches, and then its former key, if
-   * any.
+   * Returns the MAC key for one process's batches of audit events. During a rotation of the seal, the former
+   * key follows it.
    */
   writerKeys(name: string): Promise<readonly KeyObject[]>;
 }
 
 /**
- * The entries of the change feed for one table, or `unknown` if the feed was pruned and any row may have
- * changed.
+ * The entries of the change feed (the list of changed rows) for one table, or `unknown` if the feed was
+ * pruned and any row may have changed.
  */
 export type TableChanges = readonly ChangeEntry[] | 'unknown';
 
@@ -171,13 +171,17 @@ export interface ChangeFeed {
 
 /** The rows of an API process, whose cache stays correct while other nodes write to the same store. */
 export interface ApiProcessRows extends Rows, ChangeFeed {
-  /** Receives each row whose MAC a read finds to be wrong. Refused rows have their own alert. */
+  /**
+   * Receives each row whose MAC a read finds to be wrong. Rows that contradict the audit log have a separate
+   * alert.
+   */
   readonly damage: DamageReports;
   /** Checks rows that were read from the store itself. Reports and returns those whose MAC is wrong. */
   readonly findDamaged: (rows: readonly Row[]) => Promise<readonly Row[]>;
   /**
-   * Reads the change feed up to now and evicts every cached row that changed. Resolves with the position up
-   * to which the cache is correct. Concurrent callers share a read that begins after their calls.
+   * Reads the change feed up to now and evicts every cached row that changed. Resolves with the position
+   * (commit number) up to which the cache is correct. Concurrent callers share a read that begins after their
+   * calls.
    */
   refresh(): Promise<string>;
   /** Evicts rows whose changes the feed may have hidden. The next `refresh` calls their listeners. */
@@ -187,5 +191,5 @@ export interface ApiProcessRows extends Rows, ChangeFeed {
   onUnknownTallies(listener: (bucket: string) => void): void;
 }
 
-// The supervisor needs only this class, and so does not load this file.
+// RowError has its own file, so that the supervisor can use it without loading this file.
 export { RowError } from './row-error.ts';

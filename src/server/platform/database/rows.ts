@@ -1,6 +1,6 @@
 /**
- * Adds MAC verification and a cache to a store, so that services can read and write typed rows.
- * rows-contract.ts documents the interface.
+ * Adds MAC verification and a cache to a `Store` (the low-level database), so that services can read and
+ * write typed rows. rows-contract.ts documents the interface.
  */
 
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
@@ -50,9 +50,12 @@ export interface RowsOptions {
  * `CACHE_BYTES`, because caching the small related rows of more keys would be of little use.
  */
 const CACHE_ROWS = 16_000;
-/** This holds about 14,000 KMS keys, which take four times as much in memory. */
+/**
+ * The default content bytes per table. This holds about 14,000 KMS keys, which take four times as much in
+ * memory.
+ */
 const CACHE_BYTES = 16 * 1024 * 1024;
-/** Entries of the change feed read at once. */
+/** How many entries of the change feed (the list of changed rows) are read at once. */
 const FEED = 1000;
 /**
  * Limits concurrent scans, so that some PostgreSQL connections remain for commits and reads of single rows,
@@ -62,7 +65,8 @@ const SCANS_AT_ONCE = 6;
 const ROWS_PER_STEP = 16;
 
 /**
- * Wraps a store with row MACs and a cache. The table `domain` is excluded, because it authenticates itself.
+ * Wraps a store with row MACs and a cache. The table `domain` is excluded. It holds the engine's encrypted
+ * keys, and has its own authentication.
  */
 export async function openRows(
   store: Store,
@@ -81,8 +85,8 @@ class AuthenticatedRows implements ApiProcessRows {
   readonly #tables = new Map<TableName, RowCache>();
   readonly #limits: CacheLimits;
   /**
-   * Limits the scans that are querying the store. A scan does not hold a slot while it waits for the event
-   * loop.
+   * Limits the scans that are querying the store. One tenant gets at most half of the slots. A scan does not
+   * hold a slot while it waits for the event loop.
    */
   readonly #reading = new FairQueue(SCANS_AT_ONCE, { slots: SCANS_AT_ONCE / 2 });
   /** Limits each account's concurrent scans, and thereby its rows that are in memory but not yet decoded. */
@@ -209,7 +213,8 @@ class AuthenticatedRows implements ApiProcessRows {
         ...(change.expectEmpty && { expectEmpty: change.expectEmpty }),
         ...(change.delete && { delete: change.delete.map(stateOf) }),
         put,
-        // The version of a damaged row may be lower than the one that other nodes have cached.
+        // Tell all nodes to evict the damaged rows that this commit discards, because such a row's version
+        // may be lower than the one that other nodes have cached.
         ...(discarded.length > 0 && { announce: discarded.map(({ table, id }) => ({ table, id })) }),
         ...(entries.length > 0 && { entries }),
         ...(tallies.length > 0 && { tallies }),
@@ -264,7 +269,7 @@ class AuthenticatedRows implements ApiProcessRows {
       this.clearCache();
       await this.#listeners.notify('unknown');
     }
-    // Commits without rows have no entry in the feed.
+    // Advance to the end, because commits without rows have no entry in the feed.
     this.#position = reached;
     return reached;
   }
@@ -299,6 +304,7 @@ function inTurn<T>(queue: FairQueue, scan: () => Promise<T>): Promise<T> {
   return party === SERVER_PARTY ? scan() : queue.run(party, scan);
 }
 
+/** Returns the damaged rows that a change replaces or deletes. */
 const discardedIn = ({ put = [], delete: deleted = [] }: RowsChange) =>
   [...put, ...deleted].filter(({ read }) => read !== 'index-entry' && isDamaged(read));
 

@@ -1,6 +1,6 @@
 /**
- * Helpers that iterate over all rows with a prefix, page by page. They differ in how they handle a damaged
- * row, or one that is refused because it contradicts the audit log.
+ * Helpers that iterate over all database rows whose ids have a prefix, page by page. They differ in how they
+ * handle a damaged row, or a row that is *refused* because it contradicts the audit log.
  */
 
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
@@ -94,7 +94,7 @@ export async function getPastDamage<T>(
   }
 }
 
-/** Whether any row has an id that begins with `prefix`. A damaged or refused one counts. */
+/** Whether any row has an id that begins with `prefix`. A damaged or refused row counts. */
 export const hasRows = async (rows: Pick<Rows, 'scanPastDamage'>, table: Table<object>, prefix = '') =>
   (await rows.scanPastDamage(table, prefix, { limit: 1 })).length > 0;
 

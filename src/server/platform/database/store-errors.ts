@@ -1,4 +1,7 @@
-/** The errors of a store. They are part of contract.ts, but the supervisor loads only this file. */
+/**
+ * The errors of the database (the *store*). contract.ts re-exports them. They have their own file, so that
+ * the supervisor need not load that one.
+ */
 import { CodedError } from '../../../base/errors.ts';
 
 /**
@@ -13,7 +16,7 @@ export const DATABASE_WAIT_MS = 5000;
  * - `full`: the disk or quota is exhausted.
  * - `corrupt`: the files are damaged.
  * - `earlier-schema`, `newer-schema`: the store has a schema that this version of Lockholm does not read.
- * - `pruned`: the change feed does not reach the position. See `Store.changes`.
+ * - `pruned`: the change feed (the list of changed rows) no longer has the requested commit.
  * - `unavailable`: anything else. The change may or may not have been applied, so reread the rows.
  */
 export type StoreErrorCode =
@@ -39,8 +42,8 @@ export function ignoreCorruption(error: unknown): undefined {
 }
 
 /**
- * PostgreSQL cannot be reached, is starting or is a standby. Unlike a refusal, this does not show that a
- * setting is wrong.
+ * PostgreSQL cannot be reached, is starting or is a standby. Unlike a refused login, this does not show that
+ * a setting is wrong.
  */
 export class DatabaseDownError extends StoreError {}
 

@@ -1,6 +1,7 @@
 /**
- * Typed tables. A table object gives reads their row type, and builds every change. A change of an existing
- * row takes the row as it was read, so a commit cannot replace a row that its caller never saw.
+ * Defines typed database tables. A table object gives reads their row type, and builds every change. A change
+ * of an existing row takes the row as it was read, so a commit cannot replace a row that its caller never
+ * saw.
  */
 
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
@@ -11,11 +12,14 @@ import { notAuthentic } from './row-content.ts';
 import type { Charges, Rows, RowsChange, Stored } from './rows-contract.ts';
 
 /**
- * The methods write nothing. They return a change for `Rows.commit`, which conflicts unless its condition
- * holds.
+ * A table whose rows have the type `Row`. Its methods write nothing. They return a change for `Rows.commit`,
+ * which conflicts unless its condition holds.
  */
 export interface Table<Row> extends TableDefinition<Row> {
-  /** Returns this table with another row type, for a table whose ids distinguish several. */
+  /**
+   * Returns this table with another row type, for a table that holds several types of row under different
+   * ids.
+   */
   as<Other extends object>(): Table<Other>;
   /** Creates a row, which must not exist. */
   insert(id: string, value: Row): RowsChange;
@@ -33,19 +37,19 @@ export interface Table<Row> extends TableDefinition<Row> {
   expectEmpty(range: IdRange): RowsChange;
 }
 
-/** A table whose entries are written with a change of the row that they point to. */
+/** A secondary index. Each entry is written in the same commit as the row that it points to. */
 export interface Index<Row> extends Table<Row>, IndexDefinition<Row> {
   /**
-   * Adds the deletion of entries to `owner`, the change of that row. They need not be read, and MUST never be
-   * updated.
+   * Adds the deletion of entries to `owner`, the change of the row that they point to. The entries need not
+   * be read, and MUST never be updated.
    */
   deleteWith(owner: RowsChange, ...ids: readonly string[]): RowsChange;
 }
 
 interface IndexDefinition<Row> extends TableDefinition<Row> {
   /**
-   * The tables from which the index is rebuilt after the operator has accepted refused rows. An entry that
-   * none of them yields is removed.
+   * The tables from which the index is rebuilt after the operator has accepted rows that contradict the audit
+   * log. An entry that none of them yields is removed.
    */
   readonly sources: readonly IndexSource<Row>[];
   /** If this is set, a removed entry keeps its row, with this value. */
@@ -53,8 +57,8 @@ interface IndexDefinition<Row> extends TableDefinition<Row> {
 }
 
 /**
- * An entry that is deleted without being read cannot be subtracted from the ledger. So only an index that
- * keeps its entries, as `vacant`, can charge for them.
+ * An entry that is deleted without being read cannot be subtracted from the ledger (usage by account). So
+ * only an index that keeps its entries, as `vacant`, can charge for them.
  */
 type IndexCharges<Row> = { readonly vacant: Row } | { readonly charges: 'none' };
 
@@ -73,25 +77,34 @@ export const indexSource = <Owner extends object, Row>(
 export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key' | 'tls-authority';
 
 /**
- * Describes the secret in a table's rows, and how it is *renewed*. A rotation of the seal rewraps a secret,
- * but an earlier copy of the seal and the data still reveals it. So each table declares how its secret is
- * replaced: docs/internals/decisions/renewal.md.
+ * Describes the secret in a table's rows, and how it is *renewed*. A rotation of the seal re-encrypts a
+ * secret, but an earlier copy of the seal and the data still reveals it. So each table declares how its
+ * secret is replaced: docs/internals/decisions/renewal.md.
  */
 interface TableSecret {
-  /** The entry of server/custody/records/inventory.ts. An encrypted value has a `data-key`. */
+  /**
+   * The kind of secret, as the custody report's inventory lists it (server/custody/records/inventory.ts). A
+   * value that is encrypted through KMS has the kind `data-key`.
+   */
   readonly kind: RowSecret;
   /**
    * `by-server` needs `defineRenewedTable`. `byOwner` says why the server cannot replace the secret, and how
-   * its owner does. `notNeeded` says why an earlier copy gains nothing from it.
+   * its owner does. `notNeeded` says why an earlier copy of the secret is harmless.
    */
   readonly renewal: 'by-server' | { readonly byOwner: string } | { readonly notNeeded: string };
-  /** Set it for rows of objects. `Store.erase` needs 4 KiB in each row, so it leaves them to `eraseAll`. */
+  /**
+   * Set this for the rows of S3 objects. The quick `Store.erase` needs 4 KiB of padding in each row, so such
+   * rows are erased only by `eraseAll`.
+   */
   readonly isPerObject?: true;
 }
 
 /** The renewal that follows one rotation of the seal. */
 export interface Renewal {
-  /** The generation that the rotation began. A renewed row stores it, so that it is not renewed twice. */
+  /**
+   * The number of the seal that the rotation created. A renewed row stores it, so that it is not renewed
+   * twice.
+   */
   readonly sealGeneration: number;
   /** Whether an earlier seal was stolen. Only then may a renewal revoke clients' access. */
   readonly isStolen: boolean;
@@ -104,11 +117,14 @@ export interface Renewer<Row, Started> {
    * has been renewed. After a conflict it is called again, with the row's new state.
    */
   renew(row: Stored<Row>, renewal: Renewal, started: Started): Promise<void>;
-  /** Once all rows are renewed, returns the reason why an old secret is still in use, if one is. */
+  /**
+   * Once all rows are renewed, returns the reason why an old secret is still in use, or undefined if no old
+   * secret is.
+   */
   findDelay?(started: Started): MaybePromise<string | undefined>;
 }
 
-/** A table as a subsystem lists it. One from `defineRenewedTable` is not accepted without its renewer. */
+/** A table as a subsystem lists it. A table from `defineRenewedTable` is not accepted without its renewer. */
 export interface ListedTable<Started> extends Table<object> {
   readonly renewer?: Renewer<object, Started>;
   readonly withRenewer?: never;
@@ -126,7 +142,10 @@ export interface TableDefinition<Row> {
    */
   readonly sinceSchema: number;
   readonly secret: TableSecret | 'none';
-  /** A backup must not lose a change of a `sync` table, and may lose the last seconds of an `async` one. */
+  /**
+   * How the backup treats the table. A backup must not lose a change of a `sync` table, and may lose the last
+   * seconds of an `async` one.
+   */
   readonly backup: 'sync' | 'async' | 'never';
   /**
    * Whether authorization depends on these rows: that is, whether an outdated, missing or undeleted row could
@@ -143,8 +162,9 @@ export interface TableDefinition<Row> {
   /** What the reset of a `--dev` server does with the rows. */
   readonly onReset: 'clear' | 'keep' | { keeps(row: Stored<Row>): boolean };
   /**
-   * For rows whose member `token` is an engine token in base64, which is rewrapped when the domain key
-   * rotates. The binding is undefined if the row's owner is gone. A data key from KMS is not a token.
+   * For rows whose member `token` is a secret that the engine has encrypted, in base64. The token is
+   * re-encrypted when the engine's domain key rotates. `binding` returns the context that is needed to
+   * decrypt the token, or undefined if the row's owner is gone. A data key from KMS is not a token.
    */
   readonly token: { binding(row: Stored<Row>, rows: Rows): MaybePromise<Binding | undefined> } | 'none';
   /** The content outside the database that a row refers to. */
@@ -166,7 +186,10 @@ export interface FileRef {
   readonly path: string;
   /** In bytes. */
   readonly range: { readonly at: number; readonly size: number } | 'whole';
-  /** For a range of a pack, the name that the content has in a bucket, which has no packs. */
+  /**
+   * If the content is a range of a *pack* (a file that holds many small objects), its name in an external
+   * bucket, where packs are not used.
+   */
   readonly generation?: string;
   /**
    * The minimum and maximum size of the whole content. A backup refuses content of any other size from a
@@ -181,8 +204,8 @@ export interface FileRef {
   /** Whether the content names more files, which the service's `content.listedFiles` returns. */
   readonly isList: boolean;
   /**
-   * In hexadecimal. A whole file MUST have it if its reader would also accept an older file. A restore checks
-   * it.
+   * The content's SHA-256, in hexadecimal. A whole file MUST have this hash if its reader would also accept
+   * an older file. A restore checks it.
    */
   readonly sha256?: string;
 }
@@ -272,7 +295,7 @@ export const untypedTable = (name: TableName): Table<object> & { readonly secret
   secret: 'none',
 });
 
-/** Single records of the server, each with an id and a row type of its own. */
+/** Holds the server's miscellaneous single records. Each record has its own id and row type. */
 export const settingTable = defineTable<object>({
   ...untypedTable('setting'),
   secret: {
@@ -281,7 +304,7 @@ export const settingTable = defineTable<object>({
       byOwner: 'A new one cuts off every client. The operator removes the folder tls, and restarts.',
     },
   },
-  // These rows change often, and an outdated one is harmless: it only causes a wait.
+  // The two exempt rows change often, and an outdated version of either only causes a wait.
   isDeciding: { except: ['clock-guard', 'init-lock'] },
 });
 
@@ -305,7 +328,7 @@ function collect<T>(parts: readonly RowsChange[], pick: (part: RowsChange) => re
   return all;
 }
 
-/** All tables of a server, for the code that treats each as its definition says. */
+/** All tables of a server, for the code that treats each table as its definition says. */
 export interface Tables {
   readonly allTables: readonly Table<object>[];
   /** Throws for a table that is not listed, because resets, backups and rotations would miss its rows. */

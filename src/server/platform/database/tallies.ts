@@ -1,8 +1,9 @@
 /**
- * Maintains *tallies*: named counts of the rows in each S3 bucket, so that a question about a bucket can be
- * answered without reading its objects (docs/internals/decisions/tallies.md). Each table chooses the names
- * under which its rows count. Like the ledger, the tallies change in the same transaction as their rows, and
- * a recount corrects them.
+ * Maintains *tallies*: named counts of the database rows in each S3 bucket, so that a question about a bucket
+ * can be answered without reading its objects (docs/internals/decisions/tallies.md). Each table chooses the
+ * names under which its rows count. Like the ledger (usage by account), the tallies change in the same
+ * transaction as their rows, and a recount corrects them. Each tally also has a *peak*: the highest value
+ * that any of its rows has reported.
  *
  * Two special tallies of each bucket show whether the others can be trusted. `COMPLETE` counts the bucket's
  * own row, so it is 1 only if the bucket has been tallied since its creation, or was recounted. `CHECKSUM` is
@@ -48,11 +49,15 @@ export class TallySums {
     this.#add(bucket, CHECKSUM, count * weightOf(UNREADABLE), 0, 0);
   }
 
-  /** Subtracts what the store has. If its peak is damaged, the result has an entry that repairs it. */
+  /**
+   * Subtracts a tally that the database has. If the tally's peak is damaged, the result has an entry that
+   * repairs it.
+   */
   subtractStored(tally: StoredTally): void {
     const { bucket, name, count, peak, peakCheck } = tally;
     const highest = Math.max(peak, complementOf(peakCheck));
-    // An entry for a count of zero makes the store drop the tally.
+    // Force an entry if the peak is damaged or the count is zero. An entry for a zero count makes the
+    // database drop the tally.
     this.#add(bucket, name, -count, highest, hasIntactPeak(tally) && count !== 0 ? peak : -Infinity);
   }
 

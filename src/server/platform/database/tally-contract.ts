@@ -1,13 +1,16 @@
 /**
- * The types of the tallies, which are named counts of the rows in each S3 bucket. tallies.ts computes them,
- * and each store persists them.
+ * The types of the tallies, which are named counts of the database rows in each S3 bucket. tallies.ts
+ * computes them, and the database (the *store*) persists them.
  */
 
 /** The number of a bucket's rows that count under one name: docs/internals/decisions/tallies.md. */
 export interface Tally {
   readonly name: string;
   readonly count: number;
-  /** The highest value that any of these rows has had since the count was last zero. */
+  /**
+   * The highest value that any of these rows has reported since the count was last zero. Each table defines
+   * what the value means.
+   */
   readonly peak: number;
 }
 
@@ -23,8 +26,8 @@ export interface StoredTally extends TallyEntry {
 
 /**
  * The name of the tally that is 1 while all rows of its bucket are counted. A store MUST drop:
- * - a tally that is zero, while this one is positive;
- * - all tallies of the bucket, if a commit changes this one and leaves them all at zero.
+ * - a tally that is zero, while the `COMPLETE` tally is positive;
+ * - all tallies of the bucket, if a commit changes the `COMPLETE` tally and leaves them all at zero.
  *
  * It MUST NOT drop any others: in a bucket that is not complete, zero does not mean that no row is left.
  */

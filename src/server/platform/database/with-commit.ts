@@ -1,6 +1,9 @@
 import type { Store } from './contract.ts';
 
-/** Returns a store that uses the given `commit`, and forwards all other methods to `store`. */
+/**
+ * Wraps the database interface. Returns a store that uses the given `commit`, and forwards all other methods
+ * to `store`.
+ */
 export const withCommit = (store: Store, commit: Store['commit']): Store => ({
   commit,
   get: (table, id) => store.get(table, id),

@@ -33,7 +33,7 @@ export interface ClockDoubt {
   /** The clock reading after the latest jump. */
   readonly seen: number;
   /**
-   * The sum of the jumps, in milliseconds. It is absent in rows written by commit 3af76ff0, which 0.3.0 kept.
+   * The sum of the jumps, in milliseconds. It is absent in rows that were written before version 0.3.0.
    */
   readonly ahead?: number;
   /** Set if the clock jumped under a running process. */
@@ -52,7 +52,7 @@ interface GuardRow {
    */
   readonly unconfirmed?: readonly Unconfirmed[] | Unconfirmed;
   readonly doubt: ClockDoubt | null;
-  /** The last reading, updated hourly; 0 if there is none. */
+  /** The last clock reading, updated hourly; 0 if there is none. */
   readonly known: number;
 }
 
@@ -100,7 +100,7 @@ const sumAfter = (since: number, jumps: GuardRow['unconfirmed'] = []): number =>
 export type TrustedTime = number & { readonly trusted: unique symbol };
 
 /**
- * Returns the time that the server trusted at a recovery point.
+ * Returns the time that the server trusted at a recovery point of the backup.
  *
  * @param rows The database as restored to that point.
  * @param time The server's clock reading at that point, in milliseconds since the epoch.
@@ -228,7 +228,7 @@ export class ClockGuard {
     return { known, seen: now, ahead: now - known, ...(wasRunning && { wasRunning }) };
   }
 
-  /** Whether the store has neither keys nor buckets, so that nothing can be destroyed yet. */
+  /** Whether the database has neither keys nor buckets, so that nothing can be destroyed yet. */
   async #isNew(): Promise<boolean> {
     const found = await Promise.all(
       (['key', 'bucket'] as const).map((table) => hasRows(this.#rows, untypedTable(table))),

@@ -25,8 +25,8 @@ const ROWS_PER_POLL = 256;
 const OVERLAP_MS = 2000;
 
 /**
- * Yields the jobs of a kind that became due from `since` to `now`, earliest first. Damaged rows are skipped
- * until they are repaired.
+ * Yields the jobs of a kind that became due from `since` to `now`, earliest first. Jobs whose database rows
+ * are damaged are skipped until they are repaired.
  */
 export async function* jobsDueAt(rows: Rows, kind: string, now: number, since = 0): AsyncGenerator<Job> {
   for (let range = { after: idBefore(kind, since), limit: FIRST_PAGE }; ; ) {

@@ -1,6 +1,7 @@
 /**
  * Leader election in a high-availability cluster. Each node writes a heartbeat to its row in the database. If
- * the leader's last heartbeat is older than the lease, another node takes over and begins a new term.
+ * the leader's last heartbeat is older than the lease, another node takes over and begins a new *term*, its
+ * period as the leader. The term is stored as a database row.
  *
  * Leases are measured only on the database's clock. Safety does not depend on any clock, because every commit
  * of the leader is conditional on its term (leader.ts).
@@ -45,7 +46,7 @@ export interface Membership {
   /** When the membership was read, on the database's clock. */
   readonly time: number;
   readonly nodes: readonly Stored<NodeRecord>[];
-  /** Undefined if the lease has expired. */
+  /** The leader, or undefined if its lease has expired. */
   readonly leader: Stored<NodeRecord> | undefined;
 }
 
@@ -55,7 +56,9 @@ const HEARTBEAT_MS = LEASE_MS / 5;
 const MAX_CLOCK_OFFSET_MS = 60_000;
 /** A dead node that is not replaced is reported for this long. */
 const DEAD_KEPT_MS = DAY_MS;
+/** For this long, a node that has left is still counted as expected back. */
 const PEER_KEPT_MS = 15 * 60_000;
+/** The leader's name after a leader has resigned. */
 const VACANT = 'vacant';
 
 /** Sends this node's heartbeats, and begins and ends its terms as the leader. */
@@ -192,6 +195,7 @@ export class Election {
     return time;
   }
 
+  /** Writes this node's row with the heartbeat time `seen`. */
   async #renew(seen: number): Promise<void> {
     const { rows, node, facts } = this.#parts;
     const own = await rows.get(nodeTable, node);
@@ -267,6 +271,7 @@ export class Election {
       await rows.commit(leaderTable.update(term, { node: VACANT })).catch(ignoreConflict);
   }
 
+  /** Returns the condition that the term's leader has sent no heartbeat since the last read. */
   #expectSilent(term: TermRow | undefined): RowsChange {
     if (term === undefined) return {};
     const last = this.#roster.nodes.find(({ id }) => id === term.value.node);

@@ -1,7 +1,7 @@
 /**
- * The lease that lets one job runner run a job exclusively. The lease is stored in the job's row, and writes
- * to the row are serialised. A write conflict means that another runner has taken the job: the lease is then
- * lost, and `signal` aborts the handler.
+ * The lease that lets one job runner run a job exclusively. The lease is stored in the job's database row,
+ * and writes to the row are serialised. A write conflict means that another runner has taken the job: the
+ * lease is then lost, and `signal` aborts the handler.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -42,7 +42,10 @@ export class JobLease {
     this.#crashes = (stored.value.crashes ?? 0) + Number(this.hasJustCrashed);
   }
 
-  /** See `JobRecord.crashes`. This count includes the previous run, and is stored with the next write. */
+  /**
+   * The number of runs that ended without releasing their lease since the job last made progress. The count
+   * includes the previous run, and is stored with the next write.
+   */
   get crashes(): number {
     return this.#crashes;
   }
@@ -82,7 +85,7 @@ export class JobLease {
     return this.#commit(() => jobTable.delete(this.#stored));
   }
 
-  /** Records that the run failed, and schedules the next one at `at`. */
+  /** Records that the run failed, and schedules the next run at `at`. */
   retry(at: number): Promise<void> {
     return this.#commit(() =>
       joinChanges(

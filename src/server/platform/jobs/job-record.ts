@@ -1,8 +1,9 @@
 /**
  * The stored form of durable background jobs and timers, and the functions that schedule and cancel them.
  *
- * Each job is a row of the table `job`, with the id `<kind>/<due, 15 digits>/<id>/<UUID>`. A scan of one kind
- * therefore returns the earliest jobs first. The UUID allows the same job to be scheduled more than once.
+ * Each job is a row of the database table `job`, with the id `<kind>/<due, 15 digits>/<id>/<UUID>`. A scan of
+ * one kind therefore returns the earliest jobs first. The UUID allows the same job to be scheduled more than
+ * once.
  */
 
 import { randomUUID } from '../../../base/crypto/random.ts';
@@ -48,7 +49,8 @@ export const jobTable = defineTable<JobRecord>({
   name: 'job',
   sinceSchema: 9,
   secret: 'none',
-  // A job may be the only row that a call commits, for example when the domain key is rotated.
+  // The backup must not lose a job, because the job may be the only row that a call commits, as in a rotation
+  // of the server's domain key.
   backup: 'sync',
   isDeciding: false,
   onReset: 'keep',
@@ -85,7 +87,7 @@ export async function unschedule(
 ): Promise<RowsChange> {
   if (due <= now) return {};
   const jobs = await Array.fromAsync(scanSkippingDamage(rows, jobTable, `${idBefore(kind, due)}/${id}/`));
-  // Subjects in different Regions or accounts can have the same id.
+  // Also compare the payload, because subjects in different Regions or accounts can have the same id.
   const own = jobs.filter(({ value }) => canonicalJson(value.payload) === canonicalJson(payload));
   return joinChanges(own.map(jobTable.delete));
 }

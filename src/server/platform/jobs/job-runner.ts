@@ -36,7 +36,7 @@ export interface JobHandler {
   /**
    * Whether the job's effect cannot be undone.
    * - `true`: the job waits during the pause after a clock jump (clock-guard.ts), and until
-   *   `JobRunnerOptions.isCompared` is true.
+   *   the database is known not to be older than its backup.
    * - `needs-trust`: the job waits for as long as the clock is in doubt, but does not wait for the backup.
    */
   readonly destructive: boolean | 'needs-trust';
@@ -59,7 +59,10 @@ export interface JobRunnerOptions {
   readonly owner: string;
   /** Whether an account is suspended. The jobs of a suspended account wait. */
   readonly isSuspended?: (account: string) => boolean;
-  /** Whether the backup repository is known not to be ahead of the database. See `BackupView.isCompared`. */
+  /**
+   * Whether the backup repository is known not to be ahead of the database. Until then, the backup may hold a
+   * later state in which a deletion was cancelled, so destructive jobs wait.
+   */
   readonly isCompared?: () => Promise<boolean>;
   /** Brings the cache up to date before a job runs, because another node may just have scheduled it. */
   readonly beforeRun?: (() => Promise<unknown>) | undefined;
@@ -92,8 +95,10 @@ export class JobRunner {
    */
   readonly #failing = new Map<string, string>();
   readonly #due: DueJobs;
+  /** Set while the system clock is not trusted, after a jump. */
   #doubt: ClockDoubt | undefined;
   #isCompared = false;
+  /** The kinds of jobs that are due, but are held back. */
   #held: readonly string[] = [];
   #stopPolling: (() => void) | undefined;
   #pass: Promise<void> | undefined;
@@ -110,7 +115,7 @@ export class JobRunner {
     this.#stopPolling = repeat(this.#pollMs, () => this.poll(), { startsNow: true, keepsAlive: true });
   }
 
-  /** Starts the jobs that are due, up to the limit of concurrent ones. */
+  /** Starts the jobs that are due, up to the concurrency limit. */
   poll(): Promise<void> {
     if (this.#stopped) return Promise.resolve();
     this.#pass ??= this.#beginDue()
@@ -231,7 +236,7 @@ export class JobRunner {
       await lease.hold();
       await this.#options.beforeRun?.();
     } catch (error) {
-      // Another runner took the job, or the store cannot be written. The next poll reads the row again.
+      // Another runner took the job, or the database cannot be written. The next poll reads the row again.
       if (!lease.signal.aborted) logFailure('job-not-begun')(error);
       return false;
     }

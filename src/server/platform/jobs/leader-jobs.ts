@@ -1,6 +1,7 @@
 /**
- * Runs background jobs while this node is the leader. Other nodes run no jobs, and report the job status from
- * the leader's heartbeats.
+ * Runs background jobs while this node is the leader of its cluster. A single server is always the leader. A
+ * *term* is one period as the leader. Other nodes run no jobs, and report the job status from the leader's
+ * heartbeats.
  */
 
 import type { LeaderWork } from '../database/leader.ts';
@@ -15,7 +16,7 @@ type OrderProgress = NonNullable<Work['orders']>[string];
 export interface Heartbeats {
   /** Adds the result of `work` to each later heartbeat of this node. */
   include(work: () => Work): void;
-  /** Returns the state in the leader's last heartbeat, if there is one. */
+  /** Returns the state in the leader's last heartbeat, or undefined if there is no leader. */
   ofLeader(): Work | undefined;
 }
 

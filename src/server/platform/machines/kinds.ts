@@ -5,8 +5,8 @@
  * kinds have the same life cycle. No member is optional: a kind either has an ability or gives the reason why
  * it does not.
  *
- * Code that differs by kind is in tables keyed by `KindName`, so a new name in names.ts does not compile
- * until every table has an entry for it (docs/internals/decisions/machines.md).
+ * Code that differs by kind is in lookup tables keyed by `KindName`, so a new name in names.ts does not
+ * compile until every table has an entry for it (docs/internals/decisions/machines.md).
  */
 import { type HostKind, HSM_HOST, KEY_HOST } from '../../../keys/hosts/preshared-key.ts';
 import { VOLUME_HOST } from '../../../keys/volume-host/layout.ts';
@@ -61,8 +61,8 @@ export interface MachineKind {
   /** The settings that `init --as` accepts for this kind, in addition to `commonSettings`. */
   readonly settings: readonly string[];
   /**
-   * Whether the machine has a seal to protect its keys, and whether its recovery folder has a copy of the
-   * seal.
+   * Whether the machine has a seal to protect its keys, and whether its recovery folder (the files needed to
+   * rebuild the machine) has a copy of the seal.
    */
   readonly seal: 'with-copy' | 'without-copy' | 'none';
   /** How the machine is enrolled: with a one-time code from the server, or with a tenant's AWS profile. */

@@ -2,8 +2,9 @@
  * The entry type of the machine register, which lists every host that this server has ever used, other than
  * its own nodes.
  *
- * The register has no table. Each kind of machine stores the rows that it needs for authorisation, and has a
- * reader that converts them to this type. `operator/machines/register.ts` combines the readers.
+ * The register has no database table of its own. Each kind of machine stores the rows that it needs for
+ * authorisation, and has a reader that converts them to this type. `operator/machines/register.ts` combines
+ * the readers.
  */
 import type { AccountId } from '../../../base/ids.ts';
 import type { KindName } from './names.ts';
@@ -21,12 +22,16 @@ export interface RegisteredMachine {
   readonly owner: 'operator' | AccountId;
   /** Every name or address that the machine has had, oldest first. */
   readonly names: readonly string[];
+  /** When the machine was enrolled. */
   readonly admitted: number | null;
   /**
    * The machine's pre-shared key was created after this time, so older copies of the server do not have it.
    * If this is absent, any copy may have the key.
    */
   readonly keyNewAfter?: number;
-  /** How and when the machine was taken out of use. Null while it is in use. */
+  /**
+   * How and when the machine was taken out of use. `given-up` means that it was marked as lost. Null while it
+   * is in use.
+   */
   readonly end: { readonly how: 'given-up' | 'replaced' | 'removed'; readonly time: number | null } | null;
 }

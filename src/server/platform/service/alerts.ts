@@ -1,7 +1,7 @@
 /**
- * Defines the alerts that several problems share (problems.ts). Problems share an alert if they have the same
- * remediation. Each problem keeps its own level, delay and advice, and appears as a label of the alert, so
- * that one cause cannot mask another.
+ * Defines the alerts that several problems share. A *problem* is a condition that needs the operator's
+ * attention (problems.ts). Problems share an alert if they have the same remediation. Each problem keeps its
+ * own level, delay and advice, and appears as a label of the alert, so that one cause cannot mask another.
  */
 
 /** The sentence that introduces each such alert in docs/reference/alerts.md. */

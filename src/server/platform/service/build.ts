@@ -1,6 +1,8 @@
 /**
  * Builds the operations that the request pipeline runs from a service's definition (definition.ts), and
  * checks them against the service's AWS model.
+ *
+ * In this file, a *row* is the declaration of one operation, and a *shape* is a schema in the AWS model.
  */
 import type { Operation, Service } from '../../../base/aws/call.ts';
 import { requestParameters } from '../../../base/aws/request-parameters.ts';

@@ -9,7 +9,7 @@ import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
 
 type CallFacts = Pick<Call, 'caller' | 'region'>;
 
-/** The pipeline's `invoke` for an operation of KMS. Rejects with ServiceError. */
+/** Calls an operation of KMS through the request pipeline. Rejects with ServiceError. */
 export type InvokeKms = (
   operation: 'GenerateDataKey' | 'Decrypt',
   call: CallFacts,
@@ -23,7 +23,7 @@ export interface KmsDataKey {
   readonly materialId: string;
 }
 
-/** The material under which a KMS key encrypts new data. */
+/** The key material under which a KMS key encrypts new data. */
 export interface CurrentMaterial extends Pick<KmsDataKey, 'keyArn' | 'materialId'> {
   readonly isImported: boolean;
   /** Whether the key has newer material, which KMS uses once it is backed up. */
@@ -36,12 +36,15 @@ interface Generated {
   readonly KeyId: string;
   readonly KeyMaterialId?: string;
   readonly KeyOrigin?: string;
-  /** Not a member of AWS's response, so only services get it. */
+  /**
+   * Whether the key has newer material that awaits its backup. AWS's response has no such member, so only
+   * internal callers get it.
+   */
   readonly isSuperseded?: true;
 }
 
 /**
- * A value that is encrypted under a data key of its own, for a row:
+ * A value that is encrypted under a data key of its own, to be stored in a database row:
  * docs/internals/formats/encrypted-value.md.
  */
 export interface EncryptedValue extends Pick<KmsDataKey, 'keyArn' | 'materialId'> {
@@ -56,7 +59,8 @@ export interface EncryptedValue extends Pick<KmsDataKey, 'keyArn' | 'materialId'
 const SERVICE_NAMES = ['SecretARN', 'PARAMETER_ARN'];
 
 /**
- * Whether the context is that of a service's data key. A legal order refuses to decrypt such a ciphertext.
+ * Whether the context is that of a service's data key. The server refuses to decrypt such a ciphertext for a
+ * legal order.
  */
 export const isServiceContext = (context: EncryptionContext): boolean =>
   Object.keys(context).some((name) => name.startsWith('aws:') || SERVICE_NAMES.includes(name));
@@ -81,7 +85,10 @@ export class DataKeys {
     this.#invoke = invoke;
   }
 
-  /** Generates a 32-byte data key, which the caller erases. `key` is any key identifier that KMS accepts. */
+  /**
+   * Generates a 32-byte data key, which the caller must erase after use. `key` is any key identifier that KMS
+   * accepts.
+   */
   async generate(call: CallFacts, key: string, context: EncryptionContext): Promise<KmsDataKey> {
     const made = await this.#generate(call, key, context);
     return {
@@ -104,7 +111,7 @@ export class DataKeys {
     };
   }
 
-  /** Decrypts a wrapped data key. The caller erases the result. */
+  /** Decrypts a wrapped data key. The caller must erase the result after use. */
   async unwrap(
     call: CallFacts,
     keyArn: string,

@@ -35,6 +35,7 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
    * The prefix of actions in policies, such as `kms`. An operation needs the action `<prefix>:<operation>`.
    */
   readonly actionPrefix: string;
+  /** AWS's machine-readable description of the API. */
   readonly model: Model;
   /** Creates what the service needs at run time. It is called once, before clients can connect. */
   start(platform: Platform): MaybePromise<Started>;
@@ -57,20 +58,20 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
    * needs some operations to use, revoke or delete what it has.
    *
    * Operations whose names begin with a verb of removal, such as `Delete`, default to `allowed`, and all
-   * others to `refused`. Repeating an `allowed` operation MUST NOT keep adding rows. `internal` allows only
-   * calls from other services.
+   * others to `refused`. Repeating an `allowed` operation MUST NOT keep adding database rows. `internal`
+   * allows only calls from other services.
    */
   readonly atLimit: Readonly<Record<string, AtLimit | 'internal'>>;
   /**
-   * The operations that the console's listener serves. Only GetObject may return content:
+   * The operations that the web console's listener serves. Only GetObject may return content:
    * docs/internals/decisions/console.md.
    */
   readonly inConsole: 'all' | readonly string[];
-  /** Manages the files that the service's rows refer to. Required if a table has `files`. */
+  /** Manages the files that the service's database rows refer to. Required if a table has `files`. */
   readonly content: ServiceContent<Started> | 'none';
   /**
-   * Loads the service's sections of init files. Import them dynamically, because their schemas are slow to
-   * load.
+   * Loads the service's sections of init files, which declare resources to create at startup. Import them
+   * dynamically, because their schemas are slow to load.
    */
   readonly init: (() => Promise<readonly InitSection[]>) | 'none';
 }
@@ -90,13 +91,13 @@ type ProtocolChoice<Started> =
 export interface ServiceContent<Started> {
   /** Reads the row's list file (the one marked `isList`), and returns the files that it names. */
   listedFiles(table: Table<object>, row: Stored<object>, started: Started): Promise<readonly FileRef[]>;
-  /** Frees the files of rows that a reset has deleted. */
+  /** Frees the files of rows that the reset of a `--dev` server has deleted. */
   free(table: Table<object>, deleted: readonly Stored<object>[], started: Started): void;
 }
 
 /**
- * Defines a service, and infers its types from `operations` and `start`. An operation without an effect is a
- * type error.
+ * Defines a service, and infers its types from `operations` and `start`. An operation without an entry in
+ * `effects` is a type error.
  */
 export const defineService = <Deps, Started extends Deps, Name extends string>(
   definition: ServiceDefinition<Deps, Started> & {

@@ -1,6 +1,6 @@
 /**
- * The interface through which a resource type produces its content under a legal order
- * (docs/audit/legal-orders.md).
+ * The interface through which a resource type discloses its content under a legal order, an authority's
+ * demand for a tenant's data (docs/audit/legal-orders.md).
  */
 
 import type { Call } from '../../../base/aws/call.ts';
@@ -19,7 +19,7 @@ export type Protection =
 export interface DisclosureItem {
   /** The name within the resource, such as an object's key. It is empty if the resource is a single item. */
   readonly name: string;
-  /** It MUST change when the item is replaced by another of the same name. */
+  /** It MUST change when the item is replaced by another item of the same name. */
   readonly version: string;
   /** In bytes. */
   readonly size: number;
@@ -30,7 +30,10 @@ export interface OrderAccess {
   /** Unwraps data keys with the order's authority, regardless of policies. Pass `call` to its methods. */
   readonly dataKeys: DataKeys;
   readonly call: Pick<Call, 'caller' | 'region'>;
-  /** Lets `read` leave out the parts that were never written. A restore drill sets it. */
+  /**
+   * Lets `read` leave out the parts that were never written. A restore drill, which only tests that the data
+   * decrypts, sets this option.
+   */
   readonly skipsHoles?: boolean;
 }
 
@@ -38,7 +41,8 @@ export interface OrderAccess {
  * Lists and reads a resource's content for a legal order.
  *
  * `Started` is the result of the service's `start`. Notice of an order may be delayed, so neither method may
- * leave a trace that the tenant can see: no row, no event and no call through the service's own `dataKeys`.
+ * leave a trace that the tenant can see: no database row, no audit event and no call through the service's
+ * own `dataKeys`.
  */
 export interface Disclosure<Row, Started = unknown> {
   /** Lists the items whose names begin with `prefix`. It MUST NOT use a KMS key. */
@@ -62,7 +66,7 @@ export interface Disclosure<Row, Started = unknown> {
 
 /**
  * The statement that an authority gets instead of content. `refused` means that a modified Lockholm could
- * produce the content; `impossible` means that it could not.
+ * produce the content; `impossible` means that no version could.
  */
 export type Withholding = { readonly kind: 'refused' | 'impossible'; readonly reason: string };
 

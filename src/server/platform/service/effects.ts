@@ -6,8 +6,8 @@ import type { OperationRow } from './operation.ts';
 
 export type Effect =
   /**
-   * Gives no way to read data that is stored now. This differs from `readOnly`, which Decrypt and AssumeRole
-   * have too.
+   * Gives no way to read data that is stored now. This is not the same as read-only: Decrypt and AssumeRole
+   * are read-only, but do give access.
    */
   | 'none'
   /** Reads the data, or uses the key's secret. */

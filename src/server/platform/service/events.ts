@@ -46,6 +46,7 @@ export interface ServiceEvent<Name extends string> extends EventStart, AccountRe
   readonly isRequested?: true;
 }
 
+/** Records a service's own events. `begin` assigns an event's id and time. */
 export interface EventsOf<Name extends string> {
   begin(): EventStart;
   /** Makes the change and its audit event durable together, as a call's `commit` does. */

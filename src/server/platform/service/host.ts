@@ -31,7 +31,10 @@ export interface ServiceHostParts {
   readonly refused?: ReadonlyMap<string, string>;
 }
 
-/** Starts each service once, gives it its `Platform`, and routes internal calls between services. */
+/**
+ * Starts each service once, gives it its `Platform` (the server's facilities), and routes internal calls
+ * between services.
+ */
 export class ServiceHost {
   readonly #parts: ServiceHostParts;
   readonly #starting = new Map<ServiceDefinition, Promise<unknown>>();
@@ -99,7 +102,8 @@ export class ServiceHost {
   #platformOf(definition: ServiceDefinition): Platform {
     const { services, shared, events, pipeline } = this.#parts;
     const invokedBy = principalOf(definition);
-    // Audit events cache callers by object identity, so each caller is marked with `invokedBy` only once.
+    // Audit events cache callers by object identity, so reuse one marked copy of each caller. The copy's
+    // `invokedBy` names this service.
     const callers = new WeakMap<Caller, Caller>();
     const mark = (caller: Caller): Caller => Object.freeze({ ...caller, invokedBy });
     const requestOf = (

@@ -35,9 +35,10 @@ export const isSignInIssuer = ({ signIn }: SignInSettings, issuer: string): bool
   signIn !== null && withoutSlash(signIn) === withoutSlash(issuer);
 
 /**
- * Returns the route to an issuer. It never trusts the system trust store: a CA that can certify the issuer's
- * name can supply its signing keys, and so impersonate every user. That store often has the CA of a
- * TLS-inspecting proxy, and changes without the approval of custodians.
+ * Returns the proxy and the trusted CAs for connections to an issuer. The connection never trusts the system
+ * trust store: a CA that can certify the issuer's name can supply its signing keys, and so impersonate every
+ * user. That store often has the CA of a TLS-inspecting proxy, and changes without the multi-party approval
+ * that the server's own settings may require.
  */
 export function issuerRoute(settings: IssuerAccess, issuer: string): Route {
   const pinned = isSignInIssuer(settings, issuer) ? settings.signInCa : null;

@@ -9,6 +9,7 @@ import { type JobHandler, schedule } from '../jobs/job-runner.ts';
 
 /**
  * Returns a function that builds the change that schedules a job. `due` is in milliseconds since the epoch.
+ * `payer` is the account whose storage usage includes the job.
  */
 export const schedulerOf =
   <Jobs>() =>
@@ -25,7 +26,10 @@ interface Handler<Payload> extends Pick<JobHandler, 'destructive' | 'isSerial'> 
   run(payload: Payload, time: { readonly now: number; readonly due: number }): Promise<void>;
 }
 
-/** Returns a service's `jobs`. A kind without a handler is a type error. */
+/**
+ * Converts typed handlers to the form that a service's `jobs` returns. A kind without a handler is a type
+ * error.
+ */
 export const handlersOf = <Jobs>(
   handlers: { readonly [Kind in keyof Jobs]: Handler<Jobs[Kind]> },
 ): Readonly<Record<string, JobHandler>> =>

@@ -1,4 +1,7 @@
-/** Defines operations whose input and output are typed by the service's model. */
+/**
+ * Defines operations whose input and output are typed by AWS's model of the service. In the names here, a
+ * *row* is an operation's declaration, not a database row.
+ */
 import type { Call, Operation, Resolution, Target } from '../../../base/aws/call.ts';
 import type { InputOf, Model, NameIn, OutputOf } from '../../../base/aws/shapes/operation-model.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
@@ -16,7 +19,9 @@ export interface OperationRow<Deps, Member extends string = string> {
   readonly readOnly: boolean;
   /** The input members that the operation handles. A request with another member fails as unsupported. */
   readonly accepts: readonly Member[] | 'all';
-  /** The input members that the audit log shows. A sensitive one stops the server from starting. */
+  /**
+   * The input members that the audit log shows. Listing a sensitive member stops the server from starting.
+   */
   readonly audit: readonly Member[];
   /** The IAM actions that the operation needs, if they are not named after it. */
   readonly actions?: readonly string[];
@@ -25,21 +30,21 @@ export interface OperationRow<Deps, Member extends string = string> {
 
 /**
  * The functions that implement an operation. `audit` is only for a service that decodes its own requests,
- * whose inputs have no shapes.
+ * whose inputs have no schemas in the model.
  */
 export type Behaviour = Pick<Operation<unknown, unknown, unknown, RowsChange>, 'resolve' | 'run'> &
   Partial<Pick<Operation, 'audit' | 'modelled' | 'runsOnce'>>;
 
 /**
- * An internal call: an operation and its input. The operation is a name, or the declaration of one that
- * clients cannot call.
+ * An internal call: an operation and its input. The operation is a name, or the declaration of an operation
+ * that clients cannot call.
  */
 export type OperationRequest = readonly [operation: string | OperationRow<unknown>, input: Fields];
 
 /**
- * Returns the targets that a call must be authorised for; resolvers.ts has the common resolvers. `resolved`
- * is called only after authorisation, so it may reveal that a resource is missing. The audit event names the
- * resources in `journalled`, by default those of all targets.
+ * Returns the targets (actions and resources) that a call must be authorised for; resolvers.ts has the common
+ * resolvers. `resolved` is called only after authorisation, so it may reveal that a resource is missing. The
+ * audit event names the resources in `journalled`, or by default the resources of all targets.
  */
 export type Resolver<Input, Found, Deps> = (
   input: Input,

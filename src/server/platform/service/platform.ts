@@ -31,8 +31,9 @@ import type { EventsOf } from './events.ts';
 import type { OperationRequest } from './operation.ts';
 import type { ResourceType } from './resource.ts';
 
-/** The part that all services share. */
+/** The facilities that all services share. */
 export interface SharedPlatform {
+  /** The database. */
   readonly rows: Rows;
   /**
    * Enforces the storage limits of accounts. `call.commit` already applies them; use this for anything else
@@ -42,13 +43,14 @@ export interface SharedPlatform {
     Ledger,
     'commit' | 'reserve' | 'describe' | 'sumOf' | 'heldOfShare' | 'storageLimit' | 'blocks'
   >;
+  /** Reports the database rows that change, in a high-availability cluster. */
   readonly feed: ChangeFeed;
   /** Undefined unless the server is a node of a high-availability cluster. */
   readonly peers?: Peers | undefined;
   readonly clock: Clock;
   /** Decides whether the clock can be trusted for deletions. */
   readonly guard: ClockGuard;
-  /** Confirms that no row refers to data, before a job deletes it. */
+  /** Confirms that no database row refers to some data, before a job deletes that data. */
   readonly deletionGuard: DeletionGuard;
   readonly log: Log;
   readonly engine: Engine;
@@ -56,10 +58,11 @@ export interface SharedPlatform {
   readonly volumeHost: VolumeClient;
   readonly authorizer: Authorizer;
   readonly backup: BackupView;
-  /** Reads the audit log and the views that are derived from it. */
+  /** Reads the audit log and the data that is derived from it. */
   readonly audit: Pick<Audit, 'lastUsage' | 'accessKeyUse' | 'refusals'> & {
     readonly journal: Pick<ServerJournal, 'read' | 'first'> & AccountLog;
   };
+  /** The audit log's Merkle tree. */
   readonly tree: LogTree;
   /** Whether this node refuses rows of an account, because they contradict the audit log. */
   readonly hasRefusedRows: (account: string) => Promise<boolean>;
@@ -70,8 +73,12 @@ export interface SharedPlatform {
    * start.
    */
   readonly closing: AsyncDisposableStack;
+  /** Returns the ids of the keys from which the secrets of STS sessions are derived. */
   sessionKeys(): SessionKeys;
-  /** The roots of attestation documents in PEM. Undefined means AWS's, and null that none is trusted. */
+  /**
+   * The root certificates for enclaves' attestation documents, in PEM. Undefined means AWS's roots, and null
+   * means that no root is trusted.
+   */
   readonly attestationRoots?: string | null | undefined;
   /** Makes deleted rows unrecoverable from the database. */
   erase(): Promise<void>;
@@ -101,8 +108,8 @@ export interface Peers {
  */
 export interface BulkClaim extends Disposable {
   /**
-   * Reserves `bytes` more if `planned` bytes fit; `planned` defaults to `bytes`. Otherwise returns the
-   * reason, and the caller MUST NOT write the bytes.
+   * Reserves `bytes` more bytes, provided that `planned` bytes would fit; `planned` defaults to `bytes`.
+   * Otherwise returns the reason, and the caller MUST NOT write the bytes.
    */
   add(bytes: number, planned?: number): 'full' | 'unmeasured' | undefined;
 }
@@ -155,7 +162,7 @@ export interface BackupView {
   readonly keptPeriods: () => Promise<readonly { readonly created: number; readonly completed?: number }[]>;
 }
 
-/** The facilities of one service: the shared ones, and those that act in this service's name. */
+/** The facilities of one service: the shared facilities, and those that act in this service's name. */
 export interface Platform extends SharedPlatform {
   /** All services of the server. */
   readonly services: readonly {
@@ -190,26 +197,26 @@ export interface AllowedProxy {
   readonly host: string;
   /** The private addresses and CIDR networks that the host may resolve to. */
   readonly networks: readonly string[];
-  /** Default: 443. */
+  /** The port. The default is 443. */
   readonly port: number | undefined;
   /** The certificates (PEM) that are trusted for this host, instead of the public CAs. */
   readonly ca: string | undefined;
-  /** The deadline of each call. Default: AWS's, 250. */
+  /** The deadline of each call. The default is 250 ms, as on AWS. */
   readonly timeoutMs: number | undefined;
 }
 
 /** The settings of the SSO identity provider (docs/internals/decisions/sign-in.md). */
 export interface SignInSettings {
-  /** The issuer's URL. Null: sign-in is not set up. */
+  /** The issuer's URL. It is null if sign-in is not set up. */
   readonly signIn: string | null;
-  /** Not null if `signIn` is set. */
+  /** The OAuth client id. It is not null if `signIn` is set. */
   readonly signInClient: string | null;
   /** The secret of a public client, which is not confidential. */
   readonly signInSecret: string | null;
   /** The claim with a person's name. */
   readonly signInClaim: string;
   readonly signInAccount: AccountId;
-  /** The certificate of the provider's CA, as DER in base64. Null: the public CAs. */
+  /** The certificate of the provider's CA, as DER in base64. If it is null, the public CAs are trusted. */
   readonly signInCa: string | null;
 }
 
@@ -225,12 +232,13 @@ export interface ServiceSettings extends NameSettings, SignInSettings, Proxies {
   /** Whether S3 accepts Signature Version 2 in URLs and forms. */
   readonly s3OldSignatures: 'on' | 'off';
   readonly tls: 'off' | 'auto';
-  /** Absolute paths of PEM files; both or neither. */
+  /** The absolute path of the server's certificate, in PEM. */
   readonly tlsCert: string | null;
   /** The Regions to serve. An empty list means all. */
   readonly regions: readonly Region[];
   /**
-   * `s3://BUCKET/PREFIX` if the content of objects is in a bucket. See `BucketSettings` for the next four.
+   * `s3://BUCKET/PREFIX` if the content of objects is in a bucket. The next four settings are that bucket's
+   * endpoint, Region, CA file and credentials file.
    */
   readonly objects: string | null;
   readonly objectsEndpoint: string | null;
@@ -241,7 +249,7 @@ export interface ServiceSettings extends NameSettings, SignInSettings, Proxies {
   readonly objectsGraceDays: number;
   /** The bytes that uploads to that bucket keep in memory while they are sent. */
   readonly objectsUploadMemory: number;
-  /** 0: unfinished multipart uploads are kept. */
+  /** After how many days unfinished multipart uploads are deleted. With 0, they are kept. */
   readonly abandonedUploadDays: number;
   /** The limit on unsigned requests per second to each account's public buckets. 0 refuses them all. */
   readonly anonymousRequests: number;
@@ -253,7 +261,7 @@ export interface ServiceSettings extends NameSettings, SignInSettings, Proxies {
   readonly requestQuotas: 'off' | 'aws';
   /** OpenID Connect issuers whose tokens AssumeRoleWithWebIdentity accepts. */
   readonly webIdentityIssuers: readonly string[];
-  /** More such issuers, whose keys are not fetched. */
+  /** More such issuers, whose keys are read from files instead of being fetched. */
   readonly webIdentityKeys: readonly IssuerFile[];
   readonly xksAllowList: readonly AllowedProxy[];
   /** The networks in which tenants may add HSM machines. */

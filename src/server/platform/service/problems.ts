@@ -13,7 +13,9 @@ import type { SharedAlert } from './alerts.ts';
 export const problemLevels = ['unready', 'degraded', 'critical', 'warning'] as const;
 
 export interface ProblemText {
-  /** The alert of which this is one cause. By default, a problem has an alert of its own name. */
+  /**
+   * A shared alert of which this problem is one cause. By default, a problem has an alert of its own name.
+   */
   readonly alert?: SharedAlert;
   /**
    * The problem's name in 0.4.0. The metric also reports this name, so that alert rules copied from that
@@ -23,7 +25,7 @@ export interface ProblemText {
   readonly level: (typeof problemLevels)[number];
   /** How long the problem must last before its alert fires. */
   readonly minutes: number;
-  /** Health checks show this to any client. */
+  /** A short description. Health checks show it to any client. */
   readonly summary: string;
   readonly advice: string;
 }
@@ -42,8 +44,8 @@ type Detector<Started, State> =
 
 export interface Problems<Started = unknown, State = unknown> {
   /**
-   * Reads what the detectors need from the database or from another process. Until it succeeds, they get
-   * undefined.
+   * Reads what the detectors need from the database or from another process. Until a read succeeds, the
+   * detectors get undefined.
    */
   read(started: Started): Promise<State>;
   /** The problems by name. Within a level, the most urgent comes first. */

@@ -1,6 +1,7 @@
 /**
  * The common resolvers, which an operation names in its `on` member. A resolver finds the resource that a
- * request names, and returns the targets to authorise, with their tag conditions and resource policy.
+ * request names, and returns the targets (actions and resources) to authorise, with their tag conditions and
+ * resource policy.
  */
 // Without `NoInfer` in the return types, TypeScript would infer the parameters of `run` too early.
 
@@ -54,21 +55,22 @@ function targetOf<Row>(
   };
 }
 
-/** For an operation on the account and Region, which is authorised against `*`. */
+/** The resolver for an operation on the account and Region, which is authorised against `*`. */
 export const noResource: Resolver<unknown, null, unknown> = (input, { account }, _deps, action) => ({
   resolved: () => null,
   targets: [{ action, resource: '*', account, conditions: tagConditions(input) }],
 });
 
-/** For an operation that any authenticated caller may use, regardless of policies. */
+/** The resolver for an operation that any authenticated caller may use, regardless of policies. */
 export const anyCaller: Resolver<unknown, null, unknown> = (_input, { account }, _deps, action) => ({
   resolved: () => null,
   targets: [{ action, resource: '*', account, needsNoPermission: true }],
 });
 
 /**
- * For an operation on the resource whose name or ARN is in `member`. `run` receives its row. A resource of
- * another account is found only by its ARN, and only if its type has policies.
+ * Returns the resolver for an operation on the resource whose name or ARN is in `member`. `run` receives the
+ * resource's database row. A resource of another account is found only by its ARN, and only if its type has
+ * policies.
  */
 export const existing =
   <Row, Member extends string>(
@@ -99,8 +101,8 @@ interface NewResource<Row> extends Readonly<Record<'id' | 'name' | 'arn', string
 }
 
 /**
- * For an operation that creates a resource, named by an input member or by a function that generates an id.
- * With tags, the caller also needs permission to tag.
+ * Returns the resolver for an operation that creates a resource, named by an input member or by a function
+ * that generates an id. With tags, the caller also needs permission to tag.
  */
 export const created =
   <Row, Member extends string = never>(

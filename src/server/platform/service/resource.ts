@@ -17,6 +17,10 @@ export interface ResourceName extends AccountRegion {
   readonly name: string;
 }
 
+/**
+ * Describes one type of resource, which is stored as database rows of the type `Row`. `none` means that the
+ * type lacks a feature.
+ */
 export interface ResourceType<Row> {
   /** The type's name in the tagging API, such as `kms:key`. */
   readonly type: string;
@@ -26,8 +30,8 @@ export interface ResourceType<Row> {
   nameOf(row: Stored<Row>): ResourceName;
   find(rows: Rows, name: ResourceName): Promise<Stored<Row> | undefined>;
   /**
-   * Lists in order of names, and returns fewer than `limit` only at the end. Entries without a row are
-   * skipped.
+   * Lists resources in the order of their names, and returns fewer than `limit` entries only at the end.
+   * Callers skip the entries that have no row.
    */
   list(
     rows: Rows,
@@ -39,17 +43,21 @@ export interface ResourceType<Row> {
   require(found: Stored<Row> | undefined, name: string): Stored<Row>;
   readonly tags: TagAccess<Row> | 'none';
   readonly policy: { of(row: Row): string | undefined } | 'none';
-  /** The KMS keys whose data keys encrypt the resource. They make it a subject of the custody report. */
+  /**
+   * The KMS keys whose data keys encrypt the resource. The custody report covers every resource that has such
+   * keys.
+   */
   readonly encryptedUnder: { of(row: Row): readonly Pick<KmsDataKey, 'keyArn' | 'materialId'>[] } | 'none';
   /**
-   * How a legal order produces the resource's content. `withheld` is the sentence that the authority gets
-   * instead.
+   * How the resource's content is disclosed under a legal order. `withheld` is the sentence that the
+   * authority gets instead.
    */
   readonly disclosure: Disclosure<Row> | { readonly withheld: string; readonly isImpossible?: true };
 }
 
 /**
- * The tagging API changes tags with the service's own operations, so that their permissions and rules apply.
+ * Reads and changes a resource's tags. The tagging API changes tags with the service's own operations, so
+ * that their permissions and rules apply.
  */
 export interface TagAccess<Row> {
   /** The permission to tag, such as `kms:TagResource`. */
@@ -83,8 +91,8 @@ export const regionalResource = <Row>(
 });
 
 /**
- * Returns undefined unless `arn` is of this type. `scope` supplies the account and Region if its ARNs have
- * none.
+ * Parses an ARN, or returns undefined unless it is of this type. `scope` supplies the account and Region if
+ * the type's ARNs omit them.
  */
 export function parseResourceArn(
   type: Pick<ResourceType<object>, 'arn'>,

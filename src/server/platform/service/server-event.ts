@@ -1,6 +1,6 @@
 /**
  * Writes the audit events for the server's own actions, such as those of timers, and commits each event
- * together with the rows that it changed.
+ * together with the database rows that the action changed.
  */
 import type { Caller } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -13,7 +13,7 @@ export interface EventParts {
   readonly journal: Journal;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly clock: Clock;
-  /** The Region that such entries have. */
+  /** The Region that is recorded in these events. */
   readonly region: Region;
 }
 
@@ -60,7 +60,7 @@ export function encodeServerEvent(
 
 /**
  * Calls `commit`, which must write the rows and the event in one transaction, and resolves when the audit log
- * has it.
+ * has the event.
  */
 export async function commitWithEvent(
   { journal }: EventParts,

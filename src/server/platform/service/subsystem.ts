@@ -1,9 +1,11 @@
 /**
- * Defines the interface of a subsystem: a part of the API process that owns its tables and its background
- * work. Each service is a subsystem, as are the audit log, the seal, the backup, the scrub and legal orders.
+ * Defines the interface of a subsystem: a part of the API process that owns its database tables and its
+ * background work. Each service is a subsystem, as are the audit log, the seal, the backup, the scrub (which
+ * repairs damaged data) and the handling of legal orders.
  *
- * The server derives its tables, job handlers, operator API and alerts from these definitions, so adding one
- * of those changes only the subsystem's own directory. No member is optional, so an omission is a type error.
+ * The server derives its tables, job handlers, operator API and alerts from these definitions, so adding a
+ * table, a job, an operation or an alert changes only the subsystem's own directory. No member is optional,
+ * so an omission is a type error.
  */
 
 import type { ListedTable } from '../database/table.ts';
@@ -18,10 +20,11 @@ import type { Problems } from './problems.ts';
 export interface Subsystem<Started = unknown> {
   /** The server refuses to write to a table that is not listed. */
   readonly tables: readonly ListedTable<Started>[];
+  /** The conditions that this subsystem reports to the operator. */
   readonly problems: Problems<Started> | 'none';
   /** Returns the handlers of durable jobs, by kind (server/platform/jobs/job-record.ts). */
   jobs(started: Started): Readonly<Record<string, JobHandler>>;
-  /** Returns the operations that it adds to the operator's socket. */
+  /** Returns the operations that the subsystem adds to the operator API. */
   operatorOperations(started: Started): readonly OperatorOperation[];
 }
 

@@ -1,6 +1,6 @@
 /**
  * Decodes a request of the AWS query protocol (a parsed form) into the input of an operation, with decoders
- * compiled from its shape. Unknown parameters are ignored.
+ * compiled from its shape (its schema in AWS's model of the API). Unknown parameters are ignored.
  */
 
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../../base/aws/shape.ts';

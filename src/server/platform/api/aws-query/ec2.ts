@@ -24,7 +24,8 @@ import { formOf, missingAction } from './protocol.ts';
  */
 const BODY_LIMIT = 256 * 1024;
 /**
- * The number of pages in memory while a client does not read: the first, the current, and two buffered ones.
+ * The number of result pages that a streamed listing keeps in memory while its client does not read: the
+ * first, the current, and two buffered ones.
  */
 const PAGES_HELD = 4;
 
@@ -107,11 +108,12 @@ type WritePage = (page: Fields) => Readonly<Record<string, XmlElement>>;
 
 /**
  * Yields one XML document with the items of all pages. Without MaxResults, EC2 returns everything, and
- * clients do not look for a token. Each page is loaded when the client has read the earlier ones. A page must
- * consist of a token and one list.
+ * clients do not look for a NextToken. Each page is loaded when the client has read the earlier ones. A page
+ * must consist of a NextToken and one list.
  */
 async function* allPages(root: string, namespace: string, write: WritePage, first: Fields, listing: Listing) {
   const { requestId, input, nextPage } = listing;
+  // The start of the document, until it has been sent with the first page.
   let head: string | undefined =
     `${DECLARATION}<${root} xmlns="${namespace}">${writeElement('requestId', requestId)}`;
   for (

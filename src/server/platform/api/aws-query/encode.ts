@@ -1,6 +1,6 @@
 /**
  * Encodes the responses of the AWS query protocol as XML or JSON, with encoders compiled from the operation's
- * output shape. Absent members are left out.
+ * output shape (its schema in AWS's model of the API). Absent members are left out.
  */
 import type { Shape, StructureShape } from '../../../../base/aws/shape.ts';
 import { compileEncoder, type Encode as EncodeJson } from '../json/encode.ts';

@@ -14,7 +14,7 @@ export interface FormNode {
 export type Dialect = 'query' | 'ec2';
 
 const ACTION = /(?:^|&)Action=([A-Za-z0-9]{1,128})(?:&|$)/;
-/** No valid input is nested this deeply. */
+/** The maximum number of segments in one name. No valid input is nested this deeply. */
 const MAX_DEPTH = 32;
 /** The maximum number of segments in all names of a form. `Tags.member.1.Key` has four. */
 const MAX_SEGMENTS = { signed: 30_000, unsigned: 1000 } as const;
@@ -53,7 +53,9 @@ export function parseForm(form: string, kind: keyof typeof MAX_SEGMENTS = 'signe
 const PLUS = 0x2b;
 const SPACE = 0x20;
 
-/** Replaces each `+` in Latin-1 text. `replaceAll` is many times slower if the text has little else. */
+/**
+ * Replaces each `+` in Latin-1 text. `replaceAll` is many times slower if the text consists mostly of `+`.
+ */
 function withSpaces(form: string): string {
   const bytes = Buffer.from(form, 'latin1');
   for (let i = 0; i < bytes.length; i++) if (bytes[i] === PLUS) bytes[i] = SPACE;

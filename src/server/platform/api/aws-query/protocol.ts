@@ -35,6 +35,7 @@ interface QueryRoute extends BufferedRoute {
   readonly encodeJson: BufferedRoute['encode'];
 }
 
+/** A service with its compiled routes. */
 interface Served extends QueryService {
   readonly operations: ReadonlyMap<string, QueryRoute>;
   /** The largest body limit among the service's operations, in bytes. */
@@ -44,7 +45,7 @@ interface Served extends QueryService {
 /** Routes requests by the service in their credential scope, and then by `Action`. */
 export class AwsQuery implements Protocol {
   readonly authenticator: Authenticator;
-  /** Keyed by the name in the scope of a signature. */
+  /** The services, keyed by their name in a signature's credential scope. */
   readonly #services: ReadonlyMap<string, Served>;
 
   constructor(authenticator: Authenticator, services: readonly QueryService[]) {
@@ -98,8 +99,8 @@ const hasActionInQuery = ({ method, query }: HttpHead): boolean =>
   (method === 'GET' || method === 'POST') && actionOf(query) !== undefined;
 
 /**
- * Returns the parameters. The query never adds to a body or overrides it, because relays such as Vault check
- * the body before they forward a request.
+ * Returns the encoded parameters, from either the body or the query string. The query string never adds to a
+ * body or overrides it, because relays such as Vault check the body before they forward a request.
  */
 export const formOf = (head: HttpHead, body: Buffer): string =>
   head.method === 'GET' || body.length === 0 ? head.query : body.toString('latin1');
@@ -133,6 +134,7 @@ function queryRoute(bound: BoundOperation, { xmlNamespace }: QueryService): Quer
   };
 }
 
+/** Returns the route for the form's `Action`, or the error to send. */
 function find(
   { operations, apiVersion, unsigned }: Served,
   form: string,

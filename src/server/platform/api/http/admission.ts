@@ -23,9 +23,11 @@ const PARTY_SHARE = 0.75;
  */
 export class Admission {
   readonly #limit: ConnectionLimit<Socket> | undefined;
+  /** Whether many clients share an address, as behind a proxy. Such an address has no limit of its own. */
   readonly #isShared: (address: string) => boolean;
   /** Admitted TCP sockets by address and port. Under TLS, requests arrive on a different socket object. */
   readonly #handshaking = new Map<string, Socket>();
+  /** Maps each TLS socket to its admitted TCP socket. */
   readonly #underTls = new WeakMap<Socket, Socket>();
 
   constructor({ connections, connectionsPerAddress, sharedAddresses }: AdmissionLimits) {

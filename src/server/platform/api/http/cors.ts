@@ -5,8 +5,8 @@ import { commonFaults, toServiceError } from '../errors.ts';
 import type { Protocol, Reply } from '../protocol.ts';
 
 /**
- * Answers a preflight, or returns undefined if no protocol handles it. Preflights are unsigned and have no
- * audit event.
+ * Answers a preflight request, or returns undefined if no protocol handles it. Preflights are unsigned and
+ * have no audit event. `catchUp` waits until this node has read the changes of other nodes.
  */
 export function answerPreflight(
   protocols: readonly Protocol[],

@@ -13,7 +13,7 @@ import type { ListenerOptions } from './listener-options.ts';
 const JSON_TYPE = 'application/json';
 
 export interface PlainReply extends Reply {
-  /** The Allow header of 405. */
+  /** The Allow header of a 405 response. */
   readonly allow: string;
 }
 
@@ -35,7 +35,10 @@ export function healthReply(
   return reply(200, degraded === undefined ? { status: 'ok' } : { status: 'degraded', reason: degraded });
 }
 
-/** Returns the listener's page for a request that a browser could have made, if it has one. Never rejects. */
+/**
+ * Answers an unsigned GET or HEAD request with the listener's `page` handler. Returns undefined if there is
+ * no page for the request. Never rejects.
+ */
 export function answerPage({ page, log }: ListenerOptions, head: HttpHead): Promise<Reply> | undefined {
   if ((head.method !== 'GET' && head.method !== 'HEAD') || head.get('authorization') !== undefined)
     return undefined;
@@ -68,6 +71,7 @@ export function unknownPath(head: HttpHead): Reply | PlainReply {
   return { status: 405, contentType: JSON_TYPE, body, allow };
 }
 
+/** Maps Node's error codes to HTTP status lines. */
 const malformed: ReadonlyMap<string | undefined, string> = new Map([
   ['HPE_HEADER_OVERFLOW', '431 Request Header Fields Too Large'],
   ['ERR_HTTP_REQUEST_TIMEOUT', '408 Request Timeout'],

@@ -29,6 +29,7 @@ export interface HttpServer {
   renew(certificate: ListenerCertificate): void;
 }
 
+/** How many times Node checks for expired connections within one header timeout. */
 const CHECKS_PER_TIMEOUT = 3;
 
 /** Returns a server that is not listening yet. With a certificate, it requires TLS 1.2 or later. */
@@ -41,7 +42,8 @@ export function createHttpServer(
   const options = {
     maxHeaderSize: headerBytes,
     headersTimeout: headersMs,
-    // A body that is streamed may take as long as its client keeps sending: see listener.ts.
+    // Disable Node's timeout, because a streamed body may take as long as its client keeps sending: see
+    // listener.ts.
     requestTimeout: 0,
     keepAliveTimeout: keepAliveMs,
     connectionsCheckingInterval: Math.ceil(headersMs / CHECKS_PER_TIMEOUT),
@@ -58,7 +60,8 @@ export function createHttpServer(
     ...(client && { ca: client.ca, requestCert: true, rejectUnauthorized: true }),
   } as const;
   const server = createTlsServer({ ...options, ...tls, ...certificate, handshakeTimeout: headersMs });
-  // After a failed handshake, a response could never be sent and would keep the connection open.
+  // Close the socket after a failed handshake. An error response could never be sent and would keep the
+  // connection open.
   server.on('tlsClientError', (_error, socket) => socket.destroy());
   const renew = (next: ListenerCertificate) => server.setSecureContext({ ...tls, ...next });
   return { server, opened: 'secureConnection', renew };

@@ -25,11 +25,14 @@ export interface ListenerLimits {
   /** The interval between `102 Processing` responses while an operation runs; 0 disables them. */
   readonly heartbeatMs: number;
   /**
-   * For routes with an `opening`: the delay before it is sent, and the interval of the white space that
-   * follows.
+   * For slow operations that send the start of their response early (a route's `opening`): the delay before
+   * that start is sent, and the interval of the white space that follows.
    */
   readonly earlyAnswerMs: number;
-  /** How long a request waits for a node's database, if that is less than `store-wait`. */
+  /**
+   * How long a request waits for an unavailable PostgreSQL database. The setting `store-wait` applies if it
+   * is shorter.
+   */
   readonly databaseMs: number;
 }
 

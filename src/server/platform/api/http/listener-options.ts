@@ -22,7 +22,10 @@ export interface ListenerOptions {
   readonly limits?: Partial<ListenerLimits>;
   /** If absent, the listener serves plain HTTP. */
   readonly tls?: ListenerCertificate | undefined;
-  /** With TLS, other clients are disconnected before a request is read. */
+  /**
+   * The certificate that clients must present with TLS. Clients without it are disconnected before a request
+   * is read.
+   */
   readonly client?: ClientCertificate | undefined;
   /**
    * Handles a GET or HEAD without an Authorization header, before any protocol. Returns undefined to leave

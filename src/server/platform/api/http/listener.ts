@@ -1,11 +1,11 @@
 /**
- * Accepts HTTP connections, and passes their requests to the pipeline. Any client can reach this code without
- * credentials, so it limits connections, body sizes and waiting times. Otherwise one client could use up the
- * server's sockets or memory.
+ * Accepts HTTP connections, and passes their requests to the request pipeline. Any client can reach this code
+ * without credentials, so it limits connections, body sizes and waiting times. Otherwise one client could use
+ * up the server's sockets or memory.
  *
- * A connection normally starts on a fast path that parses simple requests without node:http. It moves to
- * node:http at the first request that needs more, such as a streamed body. On both paths, the first protocol
- * that recognises a request routes it, and the pipeline's reply is written back.
+ * A connection normally starts on a fast path (a *raw connection*) that parses simple requests without
+ * node:http. It moves to node:http at the first request that needs more, such as a streamed body. On both
+ * paths, the first protocol that recognises a request routes it, and the pipeline's reply is written back.
  */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
@@ -107,7 +107,8 @@ export class HttpListener {
     this.#server = this.#http.server;
     // A client that half-closes the connection after its request still gets a response.
     Object.assign(this.#server, { httpAllowHalfOpen: true });
-    // Node would silently drop headers beyond the limit. Their total size is already bounded.
+    // Remove the limit on the number of headers, because Node would silently drop headers beyond the limit.
+    // Their total size is already bounded.
     this.#server.maxHeadersCount = 0;
     this.#rawConnections = this.#admitAll();
     this.#server.on('request', (request, response) => this.#receive(request, response, false));
@@ -142,7 +143,8 @@ export class HttpListener {
     const server = this.#server;
     const { opened } = this.#http;
     const toNode = detachConnectionHandler(server, opened);
-    // Raw connections cannot send `102 Processing`, and add no headers.
+    // Use the fast path only if the listener needs neither heartbeats nor extra headers. Raw connections
+    // cannot send `102 Processing`, and add no headers.
     const isRaw = this.#limits.heartbeatMs === 0 && this.#options.headers === undefined;
     const rawConnections = isRaw ? this.#openRawConnections(toNode) : undefined;
     const open = (socket: Socket): void =>
@@ -206,6 +208,7 @@ export class HttpListener {
     const { protocol, route } = found;
     if (body.length > route.bodyLimit) return false;
     const named = routeTo(route, body);
+    // Responses that start early or stream a listing need node:http.
     if (named instanceof ServiceError || named.opening || named.encodeListing) return false;
     const to = { head, requestId: newUuid() };
     const { socket } = connection;
@@ -297,8 +300,8 @@ export class HttpListener {
       const { request, response, waits, timer } = exchange;
       clearTimeout(timer);
       request.socket.setTimeout(this.#limits.requestMs);
-      // The operation may take long after the body was received. After a response, the keep-alive timeout
-      // must stay.
+      // Remove the idle timeout once the body has arrived, because the operation may take long. If the
+      // response was already sent, leave the keep-alive timeout in place.
       request.once('end', () => {
         if (!response.headersSent) request.socket.setTimeout(0);
       });

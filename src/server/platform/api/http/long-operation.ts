@@ -7,11 +7,15 @@ import { withCorsHeaders } from './cors.ts';
 import type { ListenerLimits } from './listener-limits.ts';
 import { answerBody, answerHeaders } from './response-headers.ts';
 
-/** Parsers skip white space. libcurl requires an average of one byte per second over several seconds. */
+/**
+ * One heartbeat. Clients' parsers skip white space. libcurl requires an average of one byte per second over
+ * several seconds.
+ */
 const WHITESPACE = `${' '.repeat(15)}\n`;
 
 /**
- * Sends the route's `opening` and then white space, or `102 Processing` if enabled, until `end` is called.
+ * Sends the start of the response (the route's `opening`) and then white space, or `102 Processing` if
+ * enabled, until `end` is called.
  */
 export class LongOperation {
   readonly #request: Request;

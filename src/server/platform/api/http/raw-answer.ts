@@ -33,6 +33,7 @@ export function formatRawAnswer(
   return { text: `${head}Date: ${date()}\r\n${kept}\r\n${text}`, encoding, last };
 }
 
+/** Cache the text of the Date header (`shown`) for the current second. */
 let shownSecond = 0;
 let shown = '';
 function date(): string {

@@ -8,10 +8,11 @@ import { tlsVersionOf } from './http-server.ts';
 import type { RawAnswer } from './raw-answer.ts';
 import { type RawRequest, readRawRequest } from './raw-request.ts';
 
+/** How long a closing connection keeps discarding input. */
 const LINGER_MS = 1000;
 
 export interface RawConnectionOptions {
-  /** Bytes. */
+  /** The maximum size of the request line and headers, in bytes. */
   readonly headerBytes: number;
   /** Timeouts for the start of the first request, for the client to read a response, and between requests. */
   readonly headersMs: number;

@@ -112,7 +112,7 @@ export function discardRest(request: IncomingMessage, limits: ListenerLimits): v
   const close = (): void => void request.socket.destroy();
   const timer = setTimeout(close, limits.requestMs).unref();
   let discarded = 0;
-  // An iterator that was abandoned midway still listens, which would keep the stream paused.
+  // Remove the listener of any iterator that was abandoned midway, because it would keep the stream paused.
   request.removeAllListeners('readable');
   request.on('data', ({ length }: Buffer) => {
     discarded += length;
@@ -123,7 +123,7 @@ export function discardRest(request: IncomingMessage, limits: ListenerLimits): v
 
 /**
  * Iterates over a streamed body. The socket stays open if the reader stops early, so that it can still
- * respond. A small body has usually arrived by now, and Node's iterator would cost more than reading it.
+ * respond. A body that has already arrived is read directly, which is cheaper than Node's iterator.
  */
 export function chunksOf(request: IncomingMessage): AsyncIterator<Buffer> {
   const hasArrived = request.complete && !request.destroyed;

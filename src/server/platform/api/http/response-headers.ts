@@ -25,7 +25,8 @@ export function answerHeaders(
   for (const name of requestIdHeaders) headers.push(name, requestId);
   if (contentType !== undefined) headers.push('Content-Type', contentType);
   if (more !== undefined) headers.push(...more.map(headerValue));
-  // Node decodes a Content-Disposition that follows Content-Length as UTF-8, and then refuses to write it.
+  // Content-Length must come after the reply's own headers. Node decodes a Content-Disposition that follows
+  // Content-Length as UTF-8, and then refuses to write it.
   if (length !== undefined && status !== NO_CONTENT && status !== NOT_MODIFIED)
     headers.push('Content-Length', String(length));
   if ('allow' in reply) headers.push('Allow', reply.allow);
@@ -36,8 +37,8 @@ export function answerHeaders(
 const NOT_IN_HEADERS = /[^\t\x20-\x7e\x80-\xff]/g;
 
 /**
- * User settings such as rule names can contain any character. If a value is not valid in a header, send its
- * UTF-8 bytes, with control characters replaced by spaces.
+ * Makes text valid in a header. Invalid text is sent as its UTF-8 bytes, with control characters replaced by
+ * spaces. This is needed because user settings, such as the names of S3 rules, can contain any character.
  */
 const headerValue = (text: string): string =>
   text.search(NOT_IN_HEADERS) === -1

@@ -71,7 +71,7 @@ function writeTogether(
   sent?: (chunk: Buffer) => void,
 ): void {
   response.cork();
-  // If sending a chunk failed, the system may still use its memory.
+  // Call `sent` only after success. If sending a chunk failed, the operating system may still use its memory.
   for (const chunk of chunks) response.write(chunk, (error) => error ?? sent?.(chunk));
   response.uncork();
 }

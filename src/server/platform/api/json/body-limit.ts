@@ -1,10 +1,11 @@
 /**
- * Derives an operation's body limit from its input shape. It assumes the longest encoding (each UTF-16 unit
- * escaped as six characters), so that no valid request is refused for its size.
+ * Derives an operation's body limit from its input shape (the input's schema in AWS's model of the API). It
+ * assumes the longest encoding (each UTF-16 unit escaped as six characters), so that no valid request is
+ * refused for its size.
  */
 import type { Shape } from '../../../../base/aws/shape.ts';
 
-/** For a member that the model leaves unbounded, such as an encryption context. */
+/** The bytes allowed for a member that the model leaves unbounded, such as an encryption context. */
 const UNBOUNDED = 64 * 1024;
 const ESCAPED_UNIT = 6;
 /** Quotes, colon, comma and some white space around a value. */

@@ -1,7 +1,8 @@
 /**
- * Decodes parsed JSON or CBOR into the input of an operation, with decoders compiled from its shape. As on
- * AWS, unknown members are ignored, null means absent, and the last of duplicate members counts. A wrong JSON
- * type causes a SerializationException with AWS's message, which never contains the value.
+ * Decodes parsed JSON or CBOR into the input of an operation, with decoders compiled from its shape (its
+ * schema in AWS's model of the API). As on AWS, unknown members are ignored, null means absent, and the last
+ * of duplicate members counts. A wrong JSON type causes a SerializationException with AWS's message, which
+ * never contains the value.
  */
 import { isUtf8 } from 'node:buffer';
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../../base/aws/shape.ts';

@@ -1,7 +1,8 @@
 /**
- * Encodes an operation's output as AWS JSON 1.1, with encoders compiled from its shape. Blobs are base64,
- * timestamps are seconds since the epoch with a fraction, and absent members are left out. Throws TypeError
- * for a value that does not fit its shape, which is a programming error.
+ * Encodes an operation's output as AWS JSON 1.1, with encoders compiled from its shape (its schema in AWS's
+ * model of the API). Blobs are base64, timestamps are seconds since the epoch with a fraction, and absent
+ * members are left out. Throws TypeError for a value that does not fit its shape, which is a programming
+ * error.
  */
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../../base/aws/shape.ts';
 

@@ -1,7 +1,8 @@
 /**
- * Checks decoded values against the constraints of the service model, with checks compiled from its shape.
- * All failures are listed in one ValidationException, in the model's order, as AWS does: "2 validation errors
- * detected: Value null at 'keyId' failed to satisfy constraint: Member must not be null; ...".
+ * Checks decoded values against the constraints of AWS's service model, with checks compiled from each
+ * value's shape (its schema in that model). All failures are listed in one ValidationException, in the
+ * model's order, as AWS does: "2 validation errors detected: Value null at 'keyId' failed to satisfy
+ * constraint: Member must not be null; ...".
  */
 
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../../base/aws/shape.ts';
@@ -9,7 +10,7 @@ import { type ServiceError, validationError } from '../../../../base/errors.ts';
 import { type Constraint, constraintsOf } from './constraints.ts';
 import { isRedacted, javaText } from './java-text.ts';
 
-/** AWS stops counting here. */
+/** The most errors that one response lists, as on AWS. */
 const MAX_ERRORS = 10;
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -2,9 +2,11 @@
 import { ServiceError } from '../../../../base/errors.ts';
 
 export interface ErrorFacts {
-  /** Elements after Message, in this order. One named Message replaces it. */
+  /**
+   * XML elements to add after Message, in this order. An element named Message replaces the error's message.
+   */
   readonly elements?: Readonly<Record<string, string>>;
-  /** Alternating names and values. */
+  /** Response headers, as alternating names and values. */
   readonly headers?: readonly string[];
 }
 

@@ -33,8 +33,9 @@ const forms: ReadonlyMap<string, { readonly signed: boolean; readonly trailer: b
 ]);
 
 /**
- * Returns a body that is decoded and verified as it is read. `seed` is called when reading starts, which is
- * after authentication. Throws ServiceError if the headers are invalid or declare more than `limit` bytes.
+ * Returns a body that is decoded and verified as it is read. `seed` returns the request's signature and
+ * signing key, from which the chunk signatures are chained. It is called when reading starts, which is after
+ * authentication. Throws ServiceError if the headers are invalid or declare more than `limit` bytes.
  */
 export function openPayload(
   head: HttpHead,
@@ -160,7 +161,7 @@ class ChunkedPayload implements Payload {
     let pieces = 0;
     for await (const bytes of this.#source) {
       for (const data of decoder.push(bytes)) {
-        // One read from the socket can hold 10,000 chunks of one byte.
+        // Yield to the event loop now and then. One read from the socket can hold 10,000 chunks of one byte.
         if (++pieces % 64 === 0) await yieldIfDue();
         size += data.length;
         if (size > this.length) throw incompleteBody(DECODED_LENGTH);

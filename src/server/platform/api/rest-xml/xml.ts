@@ -56,9 +56,9 @@ const enclose = (name: string, attributes: string, content: string): string =>
   content === '' ? `<${name}${attributes}/>` : `<${name}${attributes}>${content}</${name}>`;
 
 /**
- * Line endings are escaped, because parsers turn a bare CR into LF and some trim text. Object keys may also
- * contain characters that XML 1.0 cannot represent. Like S3, this server writes them as XML 1.1 character
- * references.
+ * Escapes text for XML. Line endings are escaped too, because parsers turn a bare CR into LF and some trim
+ * text. Object keys may also contain characters that XML 1.0 cannot represent. Like S3, this server writes
+ * them as XML 1.1 character references.
  */
 function escapeText(text: string): string {
   if (PLAIN.test(text)) return text;
@@ -175,6 +175,7 @@ export class XmlNode {
 }
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });
+/** The maximum nesting depth of elements. */
 const DEPTH = 32;
 /**
  * The size limit for `parseXml`, in bytes. Operations that accept longer documents MUST use `parseLongXml`.

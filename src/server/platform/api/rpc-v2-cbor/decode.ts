@@ -16,7 +16,7 @@ import {
 } from '../json/decode.ts';
 import type { Fields } from '../services.ts';
 
-/** Seconds since the epoch (RFC 8949, section 3.4.2). */
+/** The CBOR tag for a time in seconds since the epoch (RFC 8949, section 3.4.2). */
 export const EPOCH_TAG = 1;
 
 class EpochTime {
@@ -26,6 +26,7 @@ class EpochTime {
   }
 }
 
+/** The decoders for the two types that CBOR represents differently from JSON. */
 const leaves: Leaves = {
   blob(value) {
     if (!(value instanceof Uint8Array)) throw mismatch(value, 'a Blob');
@@ -58,7 +59,7 @@ function checkValueCount(body: Buffer): void {
 
 const epochTime = (content: () => unknown): EpochTime => new EpochTime(content());
 
-/** Maps become objects in which `__proto__` is a key like any other. */
+/** Converts decoded Maps to objects, in which `__proto__` is a key like any other. */
 function withObjects(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withObjects);
   if (!(value instanceof Map)) return value;

@@ -1,6 +1,6 @@
 /**
  * Encodes responses of the Smithy RPC v2 CBOR protocol, with encoders compiled from the operation's output
- * shape. Absent members are left out.
+ * shape (its schema in AWS's model of the API). Absent members are left out.
  */
 import { encode, Tagged } from 'cborg';
 import type { Shape } from '../../../../base/aws/shape.ts';

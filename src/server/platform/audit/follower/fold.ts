@@ -2,6 +2,9 @@
  * Defines *reducers*, which derive values such as a key's last use from audit log entries, and `Fold`, which
  * accumulates those values in memory. A value is addressed by its reducer, a topic (such as a key's ARN) and
  * a name.
+ *
+ * The accumulated values are periodically saved in the database as a *snapshot*. A *gap* is a range of
+ * entries that could not be read.
  */
 import type { Json } from '../../../../base/text/json.ts';
 import { ENTRY_LOST } from '../../../../verify/log/entry.ts';
@@ -16,7 +19,7 @@ import type { Edit, KeyRange } from './pages.ts';
 export type Put<Value> = (topic: string, name: string, value: Value | null) => void;
 
 /**
- * Derives one kind of value from the journal. It has no state, so that any node can begin at any snapshot.
+ * Derives one kind of value from the audit log. It has no state, so that any node can begin at any snapshot.
  */
 export interface Reducer<Value extends Json = Json> {
   /** The reducer's name, which is part of the stored keys. */
@@ -31,7 +34,7 @@ export interface Reducer<Value extends Json = Json> {
   merge(earlier: Value, later: Value): Value;
 }
 
-/** The topic comes first, so that the values of one KMS key share a page. */
+/** The topic comes first, so that the values of one KMS key are stored in the same page of the snapshot. */
 const prefixOf = ({ name }: Reducer, topic: string): string => `${topic}\n${name}\n`;
 
 /** Returns the stored keys of a topic. Each is `from`, followed by a name. */
@@ -50,13 +53,13 @@ export class Fold {
   /** The number of names that have a value. */
   size = 0;
   /**
-   * Whether the last entry is a placeholder for a lost one. The gap is recorded with the time of the next
+   * Whether the last entry is a placeholder for a lost entry. The gap is recorded with the time of the next
    * entry.
    */
   isAfterLoss = false;
   /**
-   * The first damaged block that was skipped: the index at which the read began, and the time in ms since the
-   * epoch.
+   * The first damaged block of entries that was skipped. It has the index at which the read began, and the
+   * time in ms since the epoch.
    */
   damage: { readonly index: number; readonly time: number } | undefined;
   /** The topics of each reducer, with the values of their names. */
@@ -74,10 +77,10 @@ export class Fold {
     ]);
   }
 
-  /** Applies an entry, and returns its facts. Skipped entries count as a gap. */
+  /** Applies an entry, and returns its parsed fields. Skipped entries count as a gap. */
   add(entry: JournalEntry): EntryFacts {
     const facts = entryFacts(entry);
-    // The time of a lost entry is not known, but the next entry is later.
+    // Record a gap with this entry's time. The time of a lost entry is unknown, but cannot be later.
     if (entry.index > this.next || this.isAfterLoss) this.addGap(facts.time);
     this.isAfterLoss = facts.name === ENTRY_LOST && facts.type === 'LockholmEvent';
     if (!isOwnerCopy(facts)) for (const [reducer, put] of this.#puts) reducer.apply(entry, facts, put);
@@ -106,7 +109,10 @@ export class Fold {
     return this;
   }
 
-  /** Returns a function that applies the values of a topic, as they are now, to earlier ones. */
+  /**
+   * Returns a function that applies the values of a topic, as they are now, to a map of that topic's earlier
+   * values.
+   */
   changesOf(reducer: Reducer, topic: string): (values: Map<string, Json>) => void {
     const names = [...(this.#values.get(reducer)?.get(topic) ?? [])];
     return (values) => {

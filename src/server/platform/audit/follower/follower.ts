@@ -1,17 +1,20 @@
 /**
- * Maintains data that is derived from the audit log. It feeds each entry to reducers (fold.ts), and answers
- * queries about their values: docs/internals/decisions/one-journal.md#derived-data.
+ * Maintains data that is derived from the audit log. It feeds each entry to *reducers* (fold.ts), which
+ * compute values such as a key's last use, and answers queries about their values:
+ * docs/internals/decisions/one-journal.md#derived-data.
  *
- * A query merges the stored snapshot with the values of the entries after it. Any node can therefore answer,
- * and the result includes every acknowledged event. A save moves those values into the snapshot together with
- * its index, so no entry counts twice. A node that finds another node's snapshot discards its own values, and
- * continues from there.
+ * The values are periodically saved in the database as a *snapshot*: a tree of pages under a *root* row that
+ * has a MAC. The entries themselves come from the *journal*, the audit log's storage. A query merges the
+ * stored snapshot with the values of the entries after it. Any node can therefore answer, and the result
+ * includes every acknowledged event. A save moves those values into the snapshot together with its index, so
+ * no entry counts twice. A node that finds another node's snapshot discards its own values, and continues
+ * from there.
  *
- * A query that needs a damaged page of the snapshot fails. The next save derives the keys of that page from
+ * A query that needs a damaged page of the snapshot fails. The next save derives the values of that page from
  * the journal again. If entries have expired or are damaged, the reducers record a gap, so that a lost event
- * is not mistaken for one that never happened. The gap of a damaged block is kept only in memory at first. If
- * the block is repaired before the gap is saved, the entries after the snapshot are applied again, and no gap
- * remains.
+ * is not mistaken for an event that never happened. The gap for a damaged block of entries is kept only in
+ * memory at first. If the block is repaired before the gap is saved, the entries after the snapshot are
+ * applied again, and no gap remains.
  */
 import type { Clock } from '../../../../base/clock.ts';
 import { assertDefined } from '../../../../base/ids.ts';
@@ -26,7 +29,7 @@ import { Fold, type Reducer, rangeOf } from './fold.ts';
 import { DamagedPageError, isInRange, type Place } from './pages.ts';
 import { type Snapshot, Snapshots, type SnapshotsOptions } from './snapshots.ts';
 
-/** The event that a node records to make the leader look for damaged pages. */
+/** The event that a node records to make the cluster's leader look for damaged pages. */
 export const DERIVED_ROW_REFUSED = 'DerivedRowRefused';
 
 export type EntryListener = (entry: JournalEntry, facts: EntryFacts) => void;
@@ -52,8 +55,9 @@ export interface FollowerParts extends SnapshotsOptions {
 const SAVE_AFTER = { entries: 50_000, values: 50_000 };
 /** Beyond these limits, queries fail until the leader has saved. */
 const MAX_UNSAVED = { entries: 500_000, values: 200_000 };
+/** The most entries that one call of `advance` applies. */
 const STEP_ENTRIES = 10_000;
-/** A save that is not due waits this long for the repair of a damaged block. Retention waits with it. */
+/** A save that is not due waits this long for the repair of a damaged block. No entries expire meanwhile. */
 const REPAIR_WAIT_MS = 3_600_000;
 
 /** Reads the journal, and keeps the values of a set of reducers up to date. */
@@ -62,6 +66,7 @@ export class Follower {
   missingEntries = 0;
   readonly #parts: FollowerParts;
   readonly #snapshots: Snapshots;
+  /** The stored snapshot, as last loaded or saved. */
   #base: Snapshot | undefined;
   /** The values after `#base` that a save in progress is storing. */
   #saving: Fold | undefined;
@@ -302,14 +307,18 @@ export class Follower {
         fold.add(entry);
       }
     } catch (error) {
-      // Retention waits for this save, so a damaged block would never expire. It counts as a gap.
+      // Treat a damaged block as a gap instead of failing. Entries expire only after this save, so otherwise
+      // the block would never expire.
       if (!(error instanceof JournalError && error.code === 'corrupt')) throw error;
     }
     if (fold.next < end) fold.addGap(clock.now());
     return fold;
   }
 
-  /** Returns the leaf hash of the entry before `index`, or undefined if that entry is missing or damaged. */
+  /**
+   * Returns the Merkle leaf hash of the entry before `index`, or undefined if that entry is missing or
+   * damaged.
+   */
   async #leafBefore(index: number): Promise<string | undefined> {
     const { journal } = this.#parts;
     if (index <= journal.first || index > journal.size) return undefined;

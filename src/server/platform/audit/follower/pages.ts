@@ -25,13 +25,15 @@ export interface KeyRange {
   readonly to: string | undefined;
 }
 
-/** A page, and the keys that belong below it. */
+/** A subtree, and the range of keys that belong in it. */
 export interface Place extends Tree, KeyRange {}
 
-/** Returns undefined if the page is missing or does not match its id. */
+/** Reads a page. Returns undefined if the page is missing or does not match its id. */
 export type ReadPage = (id: string) => Promise<readonly Item[] | undefined>;
 
-/** A page is missing or altered. A newer snapshot may also have replaced it. */
+/**
+ * A page is missing or altered. It may also be missing because a newer version of the tree has replaced it.
+ */
 export class DamagedPageError extends RowError {}
 
 export const EMPTY_TREE: Tree = { top: '', height: 0 };
@@ -82,7 +84,7 @@ export async function* findDamage(read: ReadPage, tree: Tree): AsyncGenerator<Pl
 
 /** Changes to a tree. */
 export interface Edit<Change> {
-  /** Sorted by key, with each key once. */
+  /** The changes, sorted by key. Each key appears once. */
   readonly changes: readonly (readonly [key: string, change: Change])[];
   /** Returns the new value of a key, or undefined to remove it. */
   apply(stored: Json | undefined, change: Change): Json | undefined;
@@ -174,7 +176,8 @@ async function writePages(pages: PageWriter, items: readonly Item[]): Promise<It
   const target = total / Math.ceil(total / pages.pageBytes);
   const above: Item[] = [];
   for (let start = 0, end = 0; start < items.length; start = end) {
-    // With two items in a page, each level is smaller than the one below, however long the keys are.
+    // Put at least two items in a page, so that each level is smaller than the one below, however long the
+    // keys are.
     for (let size = 0; end < items.length && (size < target || end < start + 2); end += 1)
       size += texts[end]?.length ?? 0;
     above.push([items[start]?.[0] ?? '', await pages.write(`[${texts.slice(start, end).join(',')}]`)]);

@@ -2,10 +2,12 @@
  * Stores a snapshot of the data that was derived from the audit log up to some index. Startup then reads only
  * the later entries, and retention can remove the earlier ones: docs/internals/formats/snapshots.md.
  *
- * One row, the root, has a MAC and refers to the top of a tree of pages. Replacing the root changes all
- * values atomically. A save has four steps, and is safe if the process crashes after any of them:
- * 1. It rewrites the root unchanged. All its later commits expect that version, which fences earlier writers.
- * 2. It deletes what earlier saves have left, and writes the new pages under the next generation.
+ * One database row, the root, has a MAC and refers to the top of a tree of pages. Replacing the root changes
+ * all values atomically. A save has four steps, and is safe if the process crashes after any of them:
+ * 1. It rewrites the root unchanged. All its later commits require that version of the root, so that a save
+ *    that began earlier can no longer commit.
+ * 2. It deletes what earlier saves have left, and writes the new pages under the next generation number,
+ *    which counts the saves.
  * 3. It replaces the root, and lists the pages that are no longer used.
  * 4. `sweep` deletes those pages.
  */
@@ -29,7 +31,10 @@ import {
   type Tree,
 } from './pages.ts';
 
-/** The table of all snapshots. It is written without `Rows`, because only the roots have MACs. */
+/**
+ * The table of all snapshots. It is written without the `Rows` layer, which adds MACs, because only the roots
+ * have MACs.
+ */
 export const derivedTable = defineTable<object>({
   ...untypedTable('derived'),
   sinceSchema: 10,
@@ -37,12 +42,13 @@ export const derivedTable = defineTable<object>({
 });
 const table = derivedTable.name;
 
+/** The position in the audit log that a snapshot reflects. */
 export interface Position {
   /** The values reflect the entries before this index. */
   readonly index: number;
-  /** The hex leaf hash of the last of these entries. */
+  /** The hex Merkle leaf hash of the last of these entries. */
   readonly leaf?: string | undefined;
-  /** For the states of rows, the number of the last change. */
+  /** The sequence number of the last change. Only the snapshot of row states (fresh-rows/) has it. */
   readonly sequence?: number | undefined;
 }
 
@@ -62,17 +68,23 @@ export interface Snapshot extends Root {
 export interface SnapshotsOptions {
   readonly store: Store;
   readonly authenticator: RowAuthenticator;
-  /** The prefix of the ids of its rows. */
+  /** The snapshot's name, which is the prefix of the ids of its rows. */
   readonly name: string;
-  /** Default 8 KiB. */
+  /** The target size of a page. The default is 8 KiB. */
   readonly pageBytes?: number;
 }
 
 const EMPTY_ROOT: Root = { index: 0, generation: 0, ...EMPTY_TREE };
 const NO_MAC = Buffer.alloc(0);
-/** A huge MAC would fail the whole message to the engine, which other rows share. */
+/**
+ * Longer MACs count as forged. The engine verifies many rows in one message, and a huge MAC would make that
+ * whole message fail.
+ */
 const MAX_MAC_BYTES = 64;
-/** Other commits wait for one that writes or deletes pages, so it has about this many bytes of them. */
+/**
+ * One commit writes or deletes about this many bytes of pages. The limit keeps other commits from waiting
+ * long.
+ */
 const COMMIT_BYTES = MIB;
 
 const textOf = (row: Row | undefined): string => (row ? Buffer.from(row.content).toString() : '');
@@ -100,7 +112,7 @@ export class Snapshots {
     this.#pageBytes = pageBytes;
   }
 
-  /** Reads the root. Returns `known` itself if that is still the stored one. */
+  /** Reads the root. Returns `known` itself if the stored root has not changed. */
   async load(known?: Snapshot): Promise<Snapshot> {
     const row = await this.#store.get(table, this.#id('root'));
     const content = textOf(row);

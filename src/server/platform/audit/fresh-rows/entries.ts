@@ -1,6 +1,6 @@
 /**
- * Encodes and verifies `RowsChanged` entries. Each records in the audit log the new state of rows that
- * authorization depends on, so that a rollback of those rows can be detected:
+ * Encodes and verifies `RowsChanged` entries. Each records in the audit log the new *state* (a hash) of
+ * database rows that authorization depends on, so that a rollback of those rows can be detected:
  * docs/internals/formats/fresh-rows.md.
  */
 import { hash } from 'node:crypto';
@@ -17,16 +17,22 @@ export type RowEntry = readonly [table: string, id: string, state: string];
 
 export interface RowsChanged {
   /**
-   * Orders the changes. Only a single server at commit 3af76ff0 wrote it, but a converted log still has it.
+   * Orders the changes. Only single servers of a version before 0.3.0 wrote this number, but their converted
+   * logs still contain it.
    */
   readonly sequence?: number;
   readonly rows: readonly RowEntry[];
 }
 
-/** An event omits `additionalEventData` above 28 KiB. One row takes at most 14 KiB. */
+/**
+ * The size limit for the rows in one event. An event omits `additionalEventData` above 28 KiB. One row takes
+ * at most 14 KiB.
+ */
 const MAX_BYTES = 24 * 1024;
 
-/** A huge MAC would fail the whole message to the engine. */
+/**
+ * Longer MACs are truncated. The engine verifies many MACs in one message, which a huge MAC would make fail.
+ */
 const MAX_MAC_BYTES = 64;
 
 /**
@@ -77,20 +83,21 @@ export const isRowsChanged = (entry: JournalEntry): boolean =>
   envelopeIncludes(entry, NAME_FIELD) && isOwnEvent(entry);
 
 /**
- * A change whose MAC has not been verified yet. Entries of commit 3af76ff0 also have `after` and `anchor`,
+ * A change whose MAC has not been verified yet. Entries from before 0.3.0 also have `after` and `anchor`,
  * which matter only for their MACs.
  */
 export type ClaimedChange = RowsChanged & Partial<Readonly<Record<'mac' | 'after' | 'anchor', unknown>>>;
 
 /**
- * Returns the unverified change in a `RowsChanged` entry. If the body was erased, it has no rows and no MAC.
+ * Returns the unverified change in a `RowsChanged` entry. If the entry's body (its erasable details) was
+ * erased, the change has no rows and no MAC.
  */
 export const claimIn = (entry: JournalEntry): ClaimedChange =>
   (parseBody(entry)?.additionalEventData as ClaimedChange | undefined) ?? { rows: [] };
 
 /**
- * Returns the changes whose MACs are valid. Checkpoints do not reveal an erased body or an appended entry, so
- * only the MAC detects those.
+ * Returns the changes whose MACs are valid. The signed checkpoints of the audit log do not reveal an erased
+ * body or an appended entry, so only the MAC detects those.
  */
 export async function authenticChanges(
   authenticator: RowAuthenticator,

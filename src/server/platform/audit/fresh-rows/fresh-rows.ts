@@ -4,8 +4,9 @@
  * A MAC proves that the server once wrote a row, but not that the row is current. An attacker who can write
  * to the database could restore a revoked access key, or delete a policy with a Deny. So each commit of a
  * *deciding row*, which is a row that authorization depends on, also records the row's new state (a hash) in
- * the audit log. This wrapper of the store compares every read of such rows with those states. If a row is
- * outdated, missing, or present although it was deleted, the read fails and raises an alert.
+ * the audit log. This wrapper of the database (`Store`) compares every read of such rows with those states.
+ * If a row is outdated, missing, or present although it was deleted, the read fails and raises an alert.
+ * Below, *journal* means the audit log's storage, and a row's *key* is its table and id as one string.
  */
 import { assertDefined } from '../../../../base/ids.ts';
 import type { JsonObject } from '../../../../base/text/json.ts';
@@ -31,7 +32,10 @@ const ROWS_REFUSED = 'RowsRefused';
 export const REFUSAL_MESSAGE = 'rows of the database contradict the audit log, and are refused';
 
 export interface RefusedRow extends RowRef {
-  /** `old`: the journal has another state. `missing`: the row was removed. `revived`: it should not exist. */
+  /**
+   * `old`: the audit log has another state for the row. `missing`: the row was removed. `revived`: it should
+   * not exist.
+   */
   readonly kind: 'old' | 'missing' | 'revived';
   readonly found: Pick<Row, 'version'> & { readonly state: string };
   /** The `account` in the row that was found, if it has one. */
@@ -42,11 +46,11 @@ export interface RefusedRow extends RowRef {
 export class RefusedRowError extends RowError {}
 
 /**
- * A read of the store. `covered` returns the keys that it must be checked for, including those of missing
+ * A read of the database. `covered` returns the keys of the rows to check, including those of missing
  * rows.
  */
 interface Read {
-  /** Whether the states may lack a change of these rows. */
+  /** Whether the states in memory may lack a change of these rows. */
   isBehind(): boolean;
   rows(): Promise<readonly Row[]>;
   covered(rows: readonly Row[]): Iterable<string>;
@@ -109,7 +113,7 @@ export class FreshRows {
     return this.#opened?.log.savedIndex ?? 0;
   }
 
-  /** Loads the states. The domain state MUST be loaded, and the journal open. */
+  /** Loads the states. The engine MUST have its keys, and the journal MUST be open. */
   async open(authenticator: RowAuthenticator): Promise<void> {
     const log = new RowLog(this.#parts, authenticator);
     await log.load(true);
@@ -188,7 +192,8 @@ export class FreshRows {
   };
 
   async #commit(change: StoreChange): Promise<CommitResult> {
-    // A write must not turn a refused row into a current one, nor take the place of a removed one.
+    // Check doubtful rows before writing them. A write must not make a refused row current, or take the place
+    // of a row that an attacker has removed.
     const expected = expectedStates(change).filter(this.#isDeciding);
     const doubtful = expected.filter(
       (row) =>
@@ -203,8 +208,9 @@ export class FreshRows {
   }
 
   /**
-   * Reads the change feed, and marks the expected states of the changed rows as outdated. Otherwise the old
-   * version of a row that another node has replaced would still match this node's states.
+   * Reads the change feed (the list of recently changed rows), and marks the expected states of the changed
+   * rows as outdated. Otherwise the old version of a row that another node has replaced would still match
+   * this node's states.
    */
   async #changes(position: string, limit: number) {
     const log = this.#opened?.log;
@@ -344,7 +350,10 @@ export class FreshRows {
   }
 }
 
-/** Returns a page with a mark in the place of each refused row, also of one that is missing. */
+/**
+ * Returns a page of a scan in which each refused row, even a missing one, is an empty placeholder with
+ * `isRefused`.
+ */
 function markRefused(rows: readonly Row[], refused: readonly RefusedRow[]): readonly Row[] {
   const page = new Map(rows.map((row) => [keyOf(row), row]));
   const empty = { content: new Uint8Array(), mac: new Uint8Array(), isRefused: true } as const;

@@ -1,8 +1,9 @@
 /**
- * Tracks the expected state of every *deciding row*, which is a row that authorization depends on. Each
- * change to such a row is committed together with an audit log entry that records its new state. The states
- * in memory are built by reading those entries. Before fresh-rows.ts compares a row that may have changed, it
- * reads the latest entries.
+ * Tracks the expected state of every *deciding row*, which is a database row that authorization depends on.
+ * Each change to such a row is committed together with an audit log entry that records its new state (a hash
+ * of the row). The states in memory are built by reading those entries. Before fresh-rows.ts compares a row
+ * that may have changed, it reads the latest entries. Below, *journal* means the audit log's storage, and a
+ * row's *key* is its table and id as one string.
  */
 
 import type { Clock } from '../../../../base/clock.ts';
@@ -34,7 +35,10 @@ export interface RowLogParts {
   readonly store: Store;
   readonly journal: ServerJournal;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
-  /** No tenant may read this account's log, because the entries name the rows of all accounts. */
+  /**
+   * The account under which the entries are logged. No tenant may read its log, because the entries name the
+   * rows of all accounts.
+   */
   readonly home: EventAccount;
   readonly clock: Clock;
   readonly log: Pick<Log, 'info' | 'warn' | 'error'>;
@@ -43,22 +47,28 @@ export interface RowLogParts {
 /** The states that rows have had since a read began, by key, except their current ones. */
 export type EarlierStates = Map<string, string[]>;
 
-/** A snapshot is due at either limit. Startup can replay this much in a fraction of a second. */
+/**
+ * The states are saved as a snapshot when either limit is reached. Startup can replay this much in a fraction
+ * of a second.
+ */
 const SAVE_AFTER = { entries: 50_000, changes: 10_000 };
 
 const VERIFIED_AT_ONCE = 200;
 const ROWS_PER_STEP = 32;
 const FAR_BEHIND = 500;
 
-/** Identifies an entry that changes a key or a permission, by its event id. Its index is `from` or later. */
+/**
+ * Identifies an audit log entry that changes a cryptographic key or a permission, by its event id. Its index
+ * is `from` or later.
+ */
 export interface Decision {
   readonly from: number;
   readonly event: string;
 }
 
 /**
- * The row of the table `setting` that lists the audit log's gaps. A change to it is not a `Decision`, because
- * otherwise a second failover would put the server in recovery mode.
+ * The row of the table `setting` that lists the periods for which the audit log has lost events. A change to
+ * it is not a `Decision`, because otherwise a second failover would put the server in recovery mode.
  */
 export const GAPS_ROW = 'gaps';
 const isDecision = (rows: readonly RowEntry[]): boolean =>
@@ -81,6 +91,9 @@ export class RowLog {
   isIncomplete = false;
   /** Retention MUST keep the entries from this index on. */
   savedIndex = 0;
+  /**
+   * One map for each database read in progress. It collects the states that are replaced during that read.
+   */
   readonly reads = new Set<EarlierStates>();
   /** Called with the changes that were read from the journal, once `states` has them. */
   onChange: ((changes: TableChanges) => void) | undefined;
@@ -109,7 +122,7 @@ export class RowLog {
 
   /**
    * Loads the snapshot, and applies the later entries. At startup, a damaged block makes the states
-   * incomplete. Later, it fails the reads that need it.
+   * incomplete. After startup, a damaged block instead fails the reads that need it.
    */
   async load(isStart = false): Promise<void> {
     const { journal } = this.#parts;
@@ -130,7 +143,10 @@ export class RowLog {
     return this.#lastCommitted ?? this.#lastRead;
   }
 
-  /** Whether the change feed or a commit has named a row since the journal was read. */
+  /**
+   * Whether a commit or the change feed (the database's list of changed rows) has named a row since the
+   * journal was read.
+   */
   get hasUnread(): boolean {
     return this.#behind.size > 0;
   }
@@ -178,7 +194,8 @@ export class RowLog {
       return result;
     } finally {
       this.#unread.delete(decision.event);
-      // Otherwise a row that an attacker rolls back immediately would still match the states in memory.
+      // Mark the rows as outdated. Otherwise a row that an attacker rolls back immediately would still match
+      // the states in memory.
       for (const [table, id] of rows) this.markBehind(table, id);
     }
   }
@@ -211,7 +228,7 @@ export class RowLog {
     // start in recovery mode.
     const isChecked = this.savedIndex < this.#parts.journal.lastSegment;
     await this.#snapshots.save(() => {
-      // A snapshot would make the incomplete states look complete.
+      // Save nothing, because a snapshot would make the incomplete states look complete.
       if (this.isIncomplete) return undefined;
       [index, changes] = [this.#index, this.#unsaved];
       return { index, sequence: this.#sequence, states: this.states };
@@ -256,8 +273,8 @@ export class RowLog {
       if (claims.push(claim) >= VERIFIED_AT_ONCE) await verify();
     }
     await verify();
-    // A single server of commit 3af76ff0 numbered its changes, because it could append them late or twice.
-    // 0.3.0 converted its log entry by entry, so they are still in it.
+    // Sort by sequence number. Before 0.3.0, a single server numbered its changes, because it could append
+    // them late or twice. Its log was converted entry by entry, so such changes are still in it.
     const rows = changes.sort((a, b) => a.sequence - b.sequence).flatMap((change) => change.rows);
     const apply = rows.length > 0 ? await this.#prepare(rows) : undefined;
     apply?.();

@@ -1,6 +1,6 @@
 /**
- * A compact in-memory map from each row that authorization depends on to its expected *state*, which is a
- * hash of the row's version and content: docs/internals/formats/fresh-rows.md.
+ * A compact in-memory map from each database row that authorization depends on to its expected *state*, which
+ * is a hash of the row's version and content: docs/internals/formats/fresh-rows.md.
  */
 import { createHash } from 'node:crypto';
 import { assertDefined } from '../../../../base/ids.ts';
@@ -16,8 +16,8 @@ export const stateOf = (row: Pick<Row, 'version' | 'content'> | undefined): stri
     : createHash('sha256').update(`${row.version} `).update(row.content).digest('base64url').slice(0, 22);
 
 /**
- * Returns a row's key in the map. It has one character per UTF-8 byte, so keys sort in the same order as the
- * stores' ids.
+ * Returns a row's key in the map. It has one character per UTF-8 byte, so keys sort in the same order as ids
+ * in the database.
  */
 export const keyOf = ({ table, id }: RowRef): string => Buffer.from(`${table} ${id}`).toString('latin1');
 
@@ -29,10 +29,10 @@ export function refOf(key: string): RowRef {
 
 export type KeyAndState = readonly [key: string, state: string];
 
-/** A page is split when it has more rows. Each read unpacks one, so they are small. */
+/** A page is split when it has more rows. Pages are small, because each lookup unpacks a whole page. */
 const MAX_ROWS = 32;
 
-/** Beyond this many changed keys, remembering them costs more than storing all states. */
+/** Beyond this many changed keys, tracking the changes costs more than saving all states. */
 const MAX_CHANGED = 50_000;
 
 /**
@@ -101,8 +101,8 @@ export class StateMap {
   }
 
   /**
-   * Takes over what was set in a copy. This map MUST NOT have changed since, and the copy MUST NOT be used
-   * again.
+   * Takes over the changes that were made to a copy of this map. This map MUST NOT have changed since, and
+   * the copy MUST NOT be used again.
    */
   adopt(copy: StateMap): void {
     [this.#pages, this.#open] = [copy.#pages, copy.#open];

@@ -1,6 +1,7 @@
 /**
- * Writes this node's audit events to the journal in batches. The events of a call that changes rows are
- * stored in that call's commit. Other events are grouped, and stored on their own.
+ * Writes this node's audit events to the journal (the audit log's storage) in batches, each with a MAC. The
+ * events of a call that changes the database are stored in that call's commit. Other events are grouped, and
+ * stored on their own.
  */
 
 import { setImmediate as turn } from 'node:timers/promises';
@@ -22,8 +23,8 @@ import { Writer } from './writers.ts';
 const BATCH_BYTES = MIB;
 
 /**
- * Returns the row that fences this node's appends. If that row exists, this node's MAC key is being replaced,
- * and appends are refused.
+ * Returns a database row whose existence blocks this node's appends. If that row exists, this node's MAC key
+ * is being replaced, and appends are refused.
  */
 export type AppendFence = () => RowRef | undefined;
 
@@ -36,14 +37,16 @@ interface PendingBatch extends PromiseWithResolvers<void> {
 export class Appender {
   /** Why the last insert failed, until one succeeds. */
   failure: JournalError | undefined;
+  /** Gives this process's batches their sequence numbers. */
   writer = new Writer();
   readonly listeners = new Set<() => void>();
+  /** The decoded form of the batches that this process has encoded. */
   readonly own: OwnBatches = new WeakMap();
   readonly #parts: LogParts;
   readonly #head: () => Head;
   readonly #fence: AppendFence;
   readonly #commitDelay = new CommitDelay();
-  /** The envelopes of events that a commit has inserted. */
+  /** The events that were already stored as part of a commit, identified by their envelope buffers. */
   readonly #committed = new WeakSet<Uint8Array>();
   readonly #commits = new Set<Promise<unknown>>();
   readonly #queue: PendingBatch[] = [];
@@ -57,8 +60,8 @@ export class Appender {
   }
 
   /**
-   * Queues an event and its copies, and resolves when they are durable. Throws RangeError for an event that
-   * the format cannot hold.
+   * Queues an event and its copies for other accounts, and resolves when they are durable. Throws RangeError
+   * for an event that the format cannot hold.
    */
   append(event: EncodedEvent): Promise<void> {
     if (this.#committed.has(event.envelope)) return Promise.resolve();
@@ -99,7 +102,8 @@ export class Appender {
   }
 
   /**
-   * Inserts batches until none is pending. It yields first, so that events of the same turn share a batch.
+   * Inserts batches until none is pending. It yields first, so that events of the same event loop turn share
+   * a batch.
    */
   async #run(): Promise<void> {
     await turn();
@@ -146,7 +150,7 @@ export class Appender {
 /** Errors that clear once disk space is freed: disk full, quota exceeded, file too large. */
 const FULL: ReadonlySet<unknown> = new Set(['full', 'ENOSPC', 'EDQUOT', 'EFBIG']);
 
-/** Converts an error of the store or the engine. */
+/** Converts an error of the storage or the engine to a JournalError. */
 export function journalFailure(error: unknown): JournalError {
   if (error instanceof JournalError) return error;
   const { code } = Object(error);

@@ -1,10 +1,11 @@
 /**
- * Encodes the audit log's blocks as the frames that a backup stores:
+ * Encodes the audit log's blocks (compressed runs of entries) as the frames that a backup stores:
  * docs/internals/formats/backup-repository.md, "The journal".
  *
- * A frame has a block's compressed bytes, but not its header or its MAC. So it depends on neither the store
- * nor the seal. The MAC of an archive covers the frames in its records, and the names of its log files, each
- * of which contains the file's hash.
+ * A frame has a block's compressed bytes, but not its header or its MAC. So a frame depends on neither the
+ * kind of database nor the server's keys. Frames are authenticated by the MAC of the backup archive. That MAC
+ * covers the frames inside the archive, and the names of separate log files, each of which contains the
+ * file's hash.
  */
 
 import { JOURNAL_FOLDER } from '../../../../base/files/data-files.ts';
@@ -16,7 +17,10 @@ const FRAME_HEADER_SIZE = 17;
 const MAX_DATA = 2 * 1024 * 1024;
 
 export interface LogFrame extends JournalBlock {
-  /** Whether the block is the first of a segment. Retention removes whole segments, also after a restore. */
+  /**
+   * Whether the block is the first of a segment. Old entries are deleted in whole segments, so a restore must
+   * keep their boundaries.
+   */
   readonly beginsSegment: boolean;
 }
 

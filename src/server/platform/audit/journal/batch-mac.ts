@@ -1,7 +1,8 @@
 /**
  * Computes and verifies the MAC of a batch of audit events: docs/internals/formats/journal-blocks.md,
- * "Batches". An engine derives a separate key for each writer, which authenticates nothing else. The API
- * process can therefore compute these MACs itself, and a call need not wait for an engine a second time.
+ * "Batches". An engine derives a separate key for each *writer* (a process that stores batches). That key
+ * authenticates nothing else. The API process can therefore compute these MACs itself, and a call need not
+ * wait for an engine a second time.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 import type { LogBatch } from '../../database/contract.ts';
@@ -19,11 +20,14 @@ export function batchMac(writer: string, key: KeyObject, data: Uint8Array): Buff
   return mac;
 }
 
-/** Returns a writer's key for the journal `id`. During a rotation of the seal, its former key follows. */
+/**
+ * Returns a writer's key for the audit log with this `id`. During a rotation of the seal, the list also has
+ * the writer's former key.
+ */
 export const writerKeys = (authenticator: LogAuthenticator, id: string, writer: string) =>
   authenticator.writerKeys(`${id}/${writer}`);
 
-/** Returns for each batch whether a writer of the journal `id` made it. */
+/** Returns for each batch whether a writer of the audit log with this `id` made it. */
 export function verifyBatches(
   authenticator: LogAuthenticator,
   id: string,

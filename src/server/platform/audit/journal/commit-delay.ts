@@ -13,11 +13,14 @@ const MAX_DELAY_MS = 5;
 /** Adapts the target batch size to the current load. */
 export class CommitDelay {
   /**
-   * Event counts of the last two writes. Under steady load, each concurrent call has an event in one of them.
+   * Event counts of the last two writes. Under steady load, each concurrent call has an event in one of those
+   * two writes.
    */
   #last = 0;
   #before = 0;
+  /** The number of events that the next write waits for. */
   #enough = 0;
+  /** Ends the current wait. */
   #begin: (() => void) | undefined;
 
   /** Resolves when there are as many events as the last two writes had on average, or after the delay. */

@@ -1,11 +1,13 @@
 /**
- * Detects a fork of the audit log's journal, by checking that each new head extends the previous one.
+ * Detects a fork of the audit log, by checking that each new head extends the previous head. The log is
+ * stored as *blocks* of entries, each with a header. The *head* is the record of the log's size and of its
+ * last header's hash.
  *
  * A MAC proves only that some node created a head or a block. An attacker with write access to the database
- * can show two nodes different batches, so that both assign the same indexes to different events. A node that
- * had read the shorter branch would then continue in the longer one, and never see that branch's first
- * entries, such as a revocation. So the blocks between two heads must form a hash chain, and a later read
- * must find exactly those blocks.
+ * can show two nodes different batches of new events, so that both assign the same indexes to different
+ * events. A node that had read the shorter branch would then continue in the longer one, and never see that
+ * branch's first entries, such as a revocation. So the blocks between two heads must form a hash chain, and a
+ * later read must find exactly those blocks.
  */
 import { hash } from 'node:crypto';
 import type { BlockHeader, Head } from './format.ts';
@@ -22,6 +24,7 @@ const KEPT = 20_000;
 export class ForkDetector {
   /** The hashes of the latest headers by their first index, oldest first. */
   readonly #hashes = new Map<number, string>();
+  /** The lowest index for which a hash is kept. */
   #from = Infinity;
 
   /**
@@ -35,6 +38,7 @@ export class ForkDetector {
       this.#from = Infinity;
       return;
     }
+    // Blocks are grouped into segments, each identified by its first index.
     const segments = next.segment === known.segment ? [known.segment] : await store.segments();
     const found = new Map<number, string>();
     let { size, last } = known;

@@ -1,5 +1,5 @@
 /**
- * The binary formats of the audit log's journal, and what their MACs cover:
+ * The binary formats of the journal (the audit log's storage), and what their MACs cover:
  * docs/internals/formats/journal-blocks.md. A *batch* holds events that have no index yet. A *block* holds
  * numbered events, compressed. The *head* records the journal's extent and the hash of its last block's
  * header.
@@ -25,9 +25,17 @@ const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 /** The first byte of a Zstandard frame (RFC 8878, section 3.1.1). An uncompressed batch begins with 0. */
 const COMPRESSED = 0x28;
 
-/** An event without its copies. It has `facts` if this process encoded it. */
+/**
+ * An event without its copies for other accounts. It has `facts`, its parsed fields, if this process encoded
+ * it.
+ */
 export type LogRecord = Omit<EncodedEvent, 'copies'> & { readonly facts?: EntryFacts };
 
+/**
+ * Lets readers detect missing or repeated batches. `writer` names the process that stored the batch, and
+ * `number` is the batch's sequence number. `stored` counts that writer's acknowledged batches, and `open`
+ * lists the numbers still in flight. `base` is the journal size that the writer last knew.
+ */
 export interface BatchHeader {
   readonly v: 1;
   readonly writer: string;
@@ -37,6 +45,11 @@ export interface BatchHeader {
   readonly base: number;
 }
 
+/**
+ * Describes a block of `count` events. `digest` is the hash of the block's data, and `previous` is the hash
+ * of the preceding header. No event is later than `time`. `callsOnly` is set if the block has none of
+ * Lockholm's own events.
+ */
 export interface BlockHeader {
   readonly count: number;
   readonly digest: string;
@@ -45,6 +58,10 @@ export interface BlockHeader {
   readonly callsOnly?: true;
 }
 
+/**
+ * What has arrived from one writer: the `next` sequence number, the numbers that may still arrive (`open`),
+ * and the count of `stored` batches. `size` and `time` are the journal's size and the time at its last batch.
+ */
 export interface WriterState {
   readonly next: number;
   readonly open: readonly number[];
@@ -57,16 +74,21 @@ export interface Head {
   readonly v: 1;
   readonly id: string;
   readonly name: string;
+  /** The index of the oldest entry that is kept. */
   readonly first: number;
   readonly size: number;
+  /** The hash of the last block's header. */
   readonly last: string;
   readonly lastTime: number;
+  /** The first index of the current segment. Old entries are deleted in whole segments. */
   readonly segment: number;
   readonly segmentTime: number;
   readonly writers: Readonly<Record<string, WriterState>>;
+  /** The journal's size at the last batch of any writer whose state has been dropped. */
   readonly horizon: number;
+  /** When a forged or missing batch was last found, in milliseconds since the epoch; 0 if never. */
   readonly tampered: number;
-  /** Set until the entries of a restore or a conversion are all there. */
+  /** Set while entries are being imported, after a restore or from an older format. */
   readonly isImporting?: true | undefined;
   /** The size of the journal when the import finished. */
   readonly imported?: number;
@@ -113,9 +135,9 @@ export interface DecodedBatch {
  * Returns a batch, and what `decodeBatch` would return for it, but with the facts of its events. Throws
  * RangeError if the events do not fit.
  *
- * Both results stay in memory until the batch is numbered, and V8 collects the whole heap whenever 32 MiB of
- * buffers have lived that long. So they share their bytes, which are not allocated from Node's pool, where a
- * single view would keep 64 KiB alive.
+ * Both results stay in memory until the batch's events get their indexes, and V8 collects the whole heap
+ * whenever 32 MiB of buffers have lived that long. So they share their bytes, which are not allocated from
+ * Node's pool, where a single view would keep 64 KiB alive.
  */
 export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], compresses: boolean) {
   const text = JSON.stringify(header);

@@ -1,6 +1,8 @@
 /**
- * Reads, creates and extends the head of the audit log's journal. The head is an authenticated record of the
- * journal's extent and last block. Numbered entries are added or expired only by atomically replacing it.
+ * Reads, creates and extends the *head* of the journal, which stores the audit log. The head is an
+ * authenticated record of the journal's extent and last block. Entries are added or expired only by
+ * atomically replacing the head. New events first wait in *batches*. They then get their indexes, and are
+ * stored in compressed *blocks*. Blocks are grouped into *segments*, which expire as a whole.
  */
 
 import { hash } from 'node:crypto';
@@ -55,7 +57,7 @@ export async function readHead(
 
 /**
  * Creates an empty journal that starts at the index `first`. Does nothing if the store has a journal, or the
- * remains of one.
+ * remains of a journal.
  */
 export async function createHead(
   { store, authenticator }: LogParts,
@@ -67,6 +69,7 @@ export async function createHead(
   await store.createHead({ content, mac: await macOf(authenticator, headFacts(content)) });
 }
 
+/** One atomic update of the journal. */
 export interface Extension {
   readonly events?: readonly LogRecord[];
   /** Milliseconds since the epoch. */
@@ -84,7 +87,8 @@ export interface Extension {
 }
 
 /**
- * Appends events and replaces the head. Returns undefined if the head had changed, or the answer was lost.
+ * Appends events and replaces the head. Returns undefined if the head had changed, or if the database's reply
+ * was lost.
  */
 export async function extendLog(
   { store, authenticator }: LogParts,

@@ -5,8 +5,11 @@
  * Every call waits for its event. If it also had to wait for the next index, all nodes would queue for one
  * counter. So writing takes two steps. First, a node stores a batch of events, which are then durable but
  * have no index. Later, *numbering* takes the waiting batches, drops those that are forged or repeated, and
- * appends their events as compressed blocks. The leader does that every second, and any node does when it
- * needs to read the latest events.
+ * appends their events as compressed blocks. The cluster's leader does that every second, and any node does
+ * when it needs to read the latest events.
+ *
+ * The *head* is an authenticated record of the journal's extent. Blocks are grouped into *segments*, which
+ * expire as a whole. A *writer* is a process that stores batches.
  */
 
 import { type Clock, DAY_MS } from '../../../../base/clock.ts';
@@ -67,7 +70,7 @@ export class BlockJournal implements ServerJournal {
   #stored: StoredHead | undefined;
   #isClosed = false;
   #keepFrom = 0;
-  /** When this node last found a loss that the head does not record. */
+  /** When this node last found a loss of its own batches that the head does not record. */
   #ownLoss = 0;
   /** When a read last failed on damage that has not been repaired since. */
   #failedRead = 0;
@@ -83,7 +86,7 @@ export class BlockJournal implements ServerJournal {
   }
 
   /**
-   * Reads the head. A store without a journal gets a new one, which is called `name`. Rejects with
+   * Reads the head. If the store has no journal, creates a journal called `name`. Rejects with
    * JournalError.
    */
   async open(authenticator: LogAuthenticator, name: string): Promise<void> {
@@ -139,7 +142,7 @@ export class BlockJournal implements ServerJournal {
     return { writer: name, batches: stored };
   }
 
-  /** Ends the alarm about blocks that could not be read. A read that fails again raises it again. */
+  /** Clears the alert about blocks that could not be read. The next failed read raises the alert again. */
   noteRepair(): void {
     this.#failedRead = 0;
   }
@@ -186,8 +189,9 @@ export class BlockJournal implements ServerJournal {
   readonly catchUp = coalesceRuns(async () => {
     try {
       await this.#catchUp();
-      // After recovery from damage, keep the failure until a write succeeds. The pipeline becomes ready again
-      // only after a write, and the retries that cause one run only while there is a failure.
+      // After recovery from damage, keep the failure until a write succeeds. The request pipeline becomes
+      // ready again only after a write, and the retries that attempt a write run only while there is a
+      // failure.
       if (this.#damage !== undefined) this.#open.appender.failure = this.#damage;
       [this.#damage, this.#failingSince] = [undefined, undefined];
     } catch (error) {
@@ -288,8 +292,8 @@ export class BlockJournal implements ServerJournal {
   }
 
   /**
-   * Replaces the journal's MACs with those of the current row key. It MUST be called before anything is
-   * appended under that key.
+   * Replaces the journal's MACs with those under the current MAC key, after a rotation of the seal. It MUST
+   * be called before anything is appended under that key.
    */
   async replaceMacs(progress: (blocks: number) => void): Promise<void> {
     const { parts, appender } = this.#open;

@@ -1,6 +1,9 @@
 /**
- * Maintenance of the audit log's journal: removes expired segments, and replaces the MACs after a rotation of
- * the seal.
+ * Maintains the journal, which stores the audit log. This file removes expired segments, and replaces the
+ * MACs after a rotation of the seal.
+ *
+ * A *segment* is a run of *blocks* of entries that expire together. The *head* is the authenticated record of
+ * the journal's extent.
  */
 import { assertDefined } from '../../../../base/ids.ts';
 import { blockFacts } from './format.ts';
@@ -8,7 +11,10 @@ import { extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
 import type { LogReader } from './reader.ts';
 import type { HeaderRow } from './store.ts';
 
-/** Large enough for all blocks of a segment file, so that each file is rewritten only once. */
+/**
+ * The number of blocks per step. It is large enough for all blocks of a segment file, so that each file is
+ * rewritten only once.
+ */
 const PAGE = 10_000;
 const REPORT_EVERY = 100_000;
 const TRIES = 10;
@@ -51,8 +57,8 @@ export async function expireSegments(
  */
 export async function replaceLogMacs(parts: LogParts, progress: (blocks: number) => void) {
   const { store, authenticator } = parts;
-  // Replace the head's MAC first. A node that has only the former key then cannot run numbering, in which it
-  // would refuse new batches as forged.
+  // Replace the head's MAC first. A node that has only the former key then cannot add new batches of events
+  // to the log, where it would refuse them as forged.
   let stored: StoredHead | undefined;
   for (let tries = 0; tries < TRIES && stored === undefined; tries += 1)
     stored = await extendLog(parts, await readHead(parts), { now: 0 });

@@ -1,6 +1,10 @@
 /**
  * *Numbering* takes the batches of audit events that nodes have stored, verifies them, and appends their
- * events to the journal, which gives each its index: docs/internals/formats/journal-blocks.md, "Numbering".
+ * events to the audit log, which gives each event its index: docs/internals/formats/journal-blocks.md,
+ * "Numbering".
+ *
+ * The *head* records the log's extent and the state of each *writer* (a process that stores batches). That
+ * state reveals missing and repeated batches.
  */
 import { verifyBatches } from './batch-mac.ts';
 import { type DecodedBatch, decodeBatch, type Head, type LogRecord } from './format.ts';
@@ -14,16 +18,20 @@ import { WriterStates } from './writers.ts';
  */
 export type OwnBatches = WeakMap<Uint8Array, DecodedBatch>;
 
+/** Counts of batches that were forged or are missing. */
 export interface Tampering {
   readonly forged: number;
   readonly missing: number;
 }
 
 export interface FilteredPage {
-  /** The events that the journal does not have yet, in order. */
+  /** The events that the log does not have yet, in order. */
   readonly events: LogRecord[];
+  /** The ids of all batches that were processed. */
   readonly taken: bigint[];
+  /** The ids of the batches that are forged or may be replays. */
   readonly refused: bigint[];
+  /** Whether this process encoded any of the batches. */
   hasOwnBatch: boolean;
 }
 

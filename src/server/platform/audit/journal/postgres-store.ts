@@ -1,6 +1,10 @@
 /**
- * The PostgreSQL storage of the audit log's journal, which all nodes of a cluster share:
+ * The PostgreSQL storage of the audit log, which all nodes of a cluster share:
  * docs/internals/formats/journal-postgres.md.
+ *
+ * New events are stored as *batches*. *Numbering* later gives them indexes, and moves them into compressed
+ * *blocks*. Blocks are grouped into *segments*, which expire as a whole. The *head* is the row that records
+ * the log's extent.
  */
 
 import { randomBelow } from '../../../../base/crypto/random.ts';
@@ -29,7 +33,7 @@ import {
 
 const HEAD_MAX = 16 * MIB;
 const PAGE_BATCHES = 500;
-/** One step of a search examines this many rows of the index. */
+/** One step of a search examines this many rows of `log_account`, the index of blocks by account. */
 const INDEX_ROWS = 5000;
 
 /**
@@ -40,9 +44,9 @@ const bounded = (column: string, bytes: number): string =>
 const MAC_COLUMN = bounded('mac', 64);
 
 /**
- * The statement takes an advisory lock that is private to this node. No timeout ends a commit's wait for a
- * synchronous standby, so each retry would otherwise leave another session behind. With the lock, a retry
- * waits for its predecessor instead, and that wait has a timeout.
+ * The statement that stores a batch. It takes an advisory lock that is private to this node. No timeout ends
+ * a commit's wait for a synchronous standby, so each retry would otherwise leave another session behind. With
+ * the lock, a retry waits for its predecessor instead, and that wait has a timeout.
  */
 const APPEND = prepare(`SELECT lockholm.log_append($1, $2, $3, $4)
   FROM pg_advisory_xact_lock($6::bigint) WHERE lockholm.require_opening($5)`);
@@ -88,7 +92,7 @@ const indexPage = (segment: number, order: 'ASC' | 'DESC') => `
     WHERE segment = $1 AND account = $4 AND first >= coalesce(${containing(segment)}, $2) AND first < $3
     ORDER BY first ${order} LIMIT ${INDEX_ROWS}) AS page`;
 
-/** The reads, which also work in a transaction. */
+/** The read operations. They work on the connection pool or inside a transaction. */
 class Reads implements BatchSource, BlockSource {
   protected readonly database: Queryable;
 
@@ -284,7 +288,8 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   async readSnapshot() {
     const rows = await this.#rows.readSnapshot();
     try {
-      // Dropping a partition ignores snapshots, so only a lock keeps it.
+      // Lock the table, so that no segment is dropped during the read. A transaction's snapshot does not
+      // protect a partition against that.
       await rows.query('LOCK ONLY lockholm.log_block IN ACCESS SHARE MODE');
       return { rows, journal: new Reads(rows) };
     } catch (error) {

@@ -1,7 +1,10 @@
 /**
  * Reads the audit log directly from the files in a data folder, with or without a running server. It writes
- * nothing. It checks every checksum and the chain of blocks. It has no key to check the MACs, so only
- * verification against the Merkle tree reveals a forgery.
+ * nothing. It checks every checksum and the hash chain of the blocks of entries. It has no key to check the
+ * MACs, so only verification against the Merkle tree reveals a forgery.
+ *
+ * New events wait in batches until the server *numbers* them, that is, gives them their indexes. The *head*
+ * is the file that records the numbered part's extent.
  */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -33,7 +36,7 @@ export interface ReadOptions {
   readonly isNumbered?: boolean;
 }
 
-/** A view of the files. It shows the journal as it was at the last `refresh`. */
+/** A view of the files. It shows the audit log as it was at the last `refresh`. */
 export class JournalFiles {
   readonly #folder: string;
   readonly #files: SegmentFiles;
@@ -81,7 +84,7 @@ export class JournalFiles {
         }
         return next;
       } catch (error) {
-        // Retention may have removed the segment since the head was read.
+        // Retention may have removed these entries since the head was read.
         await this.#refresh();
         if (next >= this.head.first) throw error;
       }

@@ -1,6 +1,8 @@
 /**
- * Reads the numbered entries of the audit log's journal, in order or by account. It verifies each block's
- * MAC, its digest and, in a sequential read, its link to the previous block. A missing block is an error.
+ * Reads the entries of the audit log, in order or by account. Entries are stored in compressed *blocks*, and
+ * blocks are grouped into *segments*, which expire as a whole. The *head* records the log's extent. The
+ * reader verifies each block's MAC, its digest and, in a sequential read, its link to the previous block. A
+ * missing block is an error.
  */
 import { hash } from 'node:crypto';
 import type { MaybePromise } from '../../../../base/scheduling/maybe-promise.ts';
@@ -25,7 +27,7 @@ const SKEW_MS = 300_000;
 interface ReaderParts {
   readonly store: BlockSource;
   readonly authenticator: Pick<RowAuthenticator, 'verify'>;
-  /** Returns false for a block that is known to belong to another history. */
+  /** Returns false for a block that is known to belong to a fork of the log. */
   readonly isKnown?: (row: HeaderRow) => boolean;
   /** Called with an entry's index for each block that is found damaged or missing. */
   readonly onDamage?: (index: number) => void;
@@ -82,7 +84,10 @@ export class LogReader {
     return Math.min(this.#head().size, ...starts.filter((first) => first > index));
   }
 
-  /** Yields the blocks from the one that has the entry `index` on, which MUST be retained. */
+  /**
+   * Yields blocks, beginning with the block that contains the entry `index`. That entry MUST NOT have
+   * expired.
+   */
   async *readBlocks(index: number): AsyncGenerator<JournalBlock> {
     for await (const { segment, row } of this.#chain(index)) {
       const { digest, count } = headerOf(row);
@@ -173,8 +178,8 @@ export class LogReader {
   }
 
   /**
-   * Yields the account's entries in these blocks. Each entry's own envelope determines its account, so a
-   * wrong index cannot reveal another account's events.
+   * Yields the account's entries in these blocks. Each entry's own content determines its account, so a
+   * forged account index cannot reveal another account's events.
    */
   async *#searchBlocks(segment: number, firsts: readonly number[], range: AccountRange) {
     const { account, from, to, since, until, newestFirst } = range;

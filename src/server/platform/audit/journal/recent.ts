@@ -1,6 +1,7 @@
 /**
- * A short-lived cache of the audit log entries that this process has just numbered. The views and the Merkle
- * tree read each entry once within seconds, and would otherwise have to verify, decompress and parse it.
+ * A short-lived cache of the audit log entries that this process has just given their indexes. The Merkle
+ * tree and the views (data derived from the log) read each entry once within seconds, and would otherwise
+ * have to verify, decompress and parse it.
  */
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { JournalEntry } from '../contract.ts';
@@ -12,7 +13,10 @@ const KEEP_BYTES = 32 * MIB;
 /** The most entries that one call returns. */
 const STEP = 256;
 
-/** Lockholm's own events never have `facts`. */
+/**
+ * An entry with its parsed fields (`facts`), if they are available. Lockholm's own events never have them
+ * here.
+ */
 type RecentEntry = JournalEntry & { readonly facts: EntryFacts | undefined };
 
 interface Run {
@@ -44,7 +48,8 @@ export class RecentEntries {
       envelope,
       body,
       index: index + i,
-      // Readers need members of Lockholm's own events that only their encoded form has.
+      // Drop the parsed fields of Lockholm's own events, because readers need members that only the encoded
+      // form has.
       facts: facts?.type === 'LockholmEvent' ? undefined : facts,
     }));
   }

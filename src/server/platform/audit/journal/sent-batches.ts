@@ -1,14 +1,15 @@
 /**
- * Caches the batches of audit events that this node has sent to PostgreSQL. When numbering reads one back, it
- * can take the events from memory instead of verifying and decoding them (`OwnBatches` in numbering.ts). Only
- * a node that has recently run numbering keeps its batches, which is usually the leader.
+ * Caches the batches of audit events that this node has sent to PostgreSQL. *Numbering*, the step that gives
+ * events their indexes, later reads each batch back. It can then take the events from memory instead of
+ * verifying and decoding them (`OwnBatches` in numbering.ts). Only a node that has recently run numbering
+ * keeps its batches, and that node is usually the cluster's leader.
  */
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { LogBatch } from '../../database/contract.ts';
 import { toBase64 } from './local/frames.ts';
 import type { NewBatch } from './store.ts';
 
-/** The leader numbers every second. */
+/** How long a batch is kept. The leader runs numbering every second. */
 const KEEP_MS = 1500;
 /** Beyond this many bytes of events, new batches are not kept. Numbering verifies and decodes those. */
 const KEEP_BYTES = 32 * MIB;
@@ -23,6 +24,7 @@ interface Sent {
 export class SentBatches {
   readonly #byMac = new Map<string, Sent>();
   #bytes = 0;
+  /** When this node last read a batch for numbering. */
   #readAt = Number.NEGATIVE_INFINITY;
 
   add({ data, mac, rawBytes = data.length }: NewBatch): void {

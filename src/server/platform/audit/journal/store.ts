@@ -1,8 +1,8 @@
 /**
- * The storage interface of the audit log's journal, which is implemented for local files and for PostgreSQL.
- * A store keeps three things: *batches* of events that wait for their indexes, *blocks* of numbered entries,
- * and the *head*, which records the journal's extent. Blocks are grouped into *segments*, the unit of
- * retention.
+ * The interface to the storage of the audit log (the *journal*). It is implemented for local files and for
+ * PostgreSQL. A store keeps three things: *batches* of events that wait for their indexes, *blocks* of
+ * numbered entries, and the *head*, which records the journal's extent. Blocks are grouped into *segments*,
+ * the unit of retention.
  *
  * A store verifies nothing, and nothing that it returns is trusted. Each implementation MUST pass the
  * acceptance suite in test/server/platform/audit/journal-suite.ts.
@@ -66,6 +66,7 @@ export interface NewBlock extends BlockRow {
   readonly bytes: number;
 }
 
+/** One atomic update: it adds blocks, replaces the head, and deletes the batches that were consumed. */
 export interface StoreExtension {
   /** The MAC of the head that is replaced. */
   readonly oldMac: Uint8Array;
@@ -73,20 +74,20 @@ export interface StoreExtension {
   /** The segment of the blocks. It is new if the first block begins at this index. */
   readonly segment: number;
   readonly blocks: readonly NewBlock[];
-  /** The ids of batches to delete, and of those among them that are kept as evidence. */
+  /** The ids of batches to delete, and of those among them that are kept as evidence of tampering. */
   readonly taken: readonly bigint[];
   readonly refused: readonly bigint[];
 }
 
-/** A part of the search for an account's blocks. */
+/** The result of one step of the search for an account's blocks. */
 interface FoundBlocks {
-  /** Their first indexes, in the order of the search. */
+  /** The first index of each block that was found, in the order of the search. */
   readonly firsts: readonly number[];
   /** If the search is not complete, the first index of the last block that it has examined. */
   readonly stoppedAt?: number;
 }
 
-/** The reads of blocks. `segment` is the first index of a segment. */
+/** Reads blocks. `segment` is the first index of a segment. */
 export interface BlockSource {
   /** Returns the first index of each segment, in order. Expired segments may be among them. */
   segments(): Promise<readonly number[]>;
@@ -129,18 +130,18 @@ export interface JournalStore extends BatchSource, BlockSource {
   readonly isSegmentFull: boolean;
   /** The first index of each run of entries that the store found missing when it was opened. */
   readonly damagedAtOpen?: readonly number[];
-  /** Stores the first head. It does nothing if the store has a journal, or what is left of one. */
+  /** Stores the first head. It does nothing if the store has a journal, or the remains of a journal. */
   createHead(head: HeadRow): Promise<void>;
   /**
-   * Resolves when the batch is durable. Rejects if the row `fence` exists. Calls of one process MUST NOT
-   * overlap.
+   * Resolves when the batch is durable. Rejects if the database row `fence` exists, which means that this
+   * node's MAC key is outdated. Calls of one process MUST NOT overlap.
    */
   append(batch: NewBatch, fence?: RowRef): Promise<void>;
   /** Calls `send` at once, which MUST commit the batch that it is given as `StoreChange.batch`. */
   commit<T>(batch: NewBatch, send: (batch: LogBatch) => Promise<T>): Promise<T>;
   /**
-   * Applies an extension atomically and durably. Returns false if the head had changed, or the answer was
-   * lost.
+   * Applies an extension atomically and durably. Returns false if the head had changed, or if the database's
+   * reply was lost.
    */
   extend(extension: StoreExtension): Promise<boolean>;
   /** Returns at most `limit` blocks that begin after the index `after`, in order. */

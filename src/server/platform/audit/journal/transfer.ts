@@ -1,6 +1,9 @@
 /**
- * Reads a snapshot of the audit log's journal for a backup, and imports a journal for a restore. Entries keep
+ * Reads a snapshot of the audit log for a backup, and imports an audit log for a restore. Entries keep
  * their indexes and their Merkle leaves.
+ *
+ * The *journal* is the log's storage. New events wait in *batches* until they are numbered (given indexes).
+ * The *head* records the extent of the numbered entries, which expire in whole *segments*.
  */
 import { MIB } from '../../../../base/lru-cache.ts';
 import { entryTime } from '../../../../verify/log/entry.ts';
@@ -21,7 +24,7 @@ export interface LogSnapshot {
   readonly first: number;
   readonly size: number;
   readonly lastTime: number;
-  /** Returns the first index of each partition, in order. */
+  /** Returns the first index of each segment, in order. */
   partitions(): Promise<readonly number[]>;
   /** Yields the entries from `index`, or from `first` if that is later. */
   read(index: number, filter?: ReadFilter, onGap?: () => void): AsyncIterable<JournalEntry>;
@@ -29,8 +32,8 @@ export interface LogSnapshot {
   /** The events that have no index yet, without duplicates. The snapshot's rows may depend on them. */
   readonly unnumbered: readonly LogRecord[];
   /**
-   * The ids of the batches of those events. `writers` has the writers' states after those batches are
-   * numbered.
+   * The ids of the batches of those events. `writers` has the states of the processes that store batches, as
+   * they will be after those batches are numbered.
    */
   readonly taken: readonly bigint[];
   readonly writers: WriterStates;
@@ -70,8 +73,8 @@ export interface ImportedLog extends Pick<LogSnapshot, 'name' | 'first'> {
 }
 
 /**
- * Fills a store that has no journal. It continues an import that was interrupted, and does nothing after one
- * that is complete. Until then the journal cannot be opened. Rejects with JournalError.
+ * Fills a store that has no journal. It continues an import that was interrupted, and does nothing after a
+ * complete import. Until then the journal cannot be opened. Rejects with JournalError.
  */
 export async function importLog(parts: LogParts, log: ImportedLog): Promise<void> {
   await createHead(parts, { name: log.name, first: log.first, isImporting: true });
@@ -94,7 +97,8 @@ export async function importLog(parts: LogParts, log: ImportedLog): Promise<void
     if (entry.index !== expected)
       throw new JournalError('corrupt', `Entry ${expected} is missing from the audit log that is imported.`);
     if (bytes >= CHUNK_BYTES || (bytes > 0 && starts.has(expected))) await flush();
-    // Blocks get the times of their events, so that retention continues where it was.
+    // Use the events' own times instead of the clock, so that the import does not restart their retention
+    // period.
     now = bytes === 0 ? entryTime(entry) : Math.max(now, entryTime(entry));
     events.push(entry);
     bytes += recordSize(entry);

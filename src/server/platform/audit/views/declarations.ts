@@ -1,22 +1,25 @@
 /**
  * Lists the audit log entries that record changes to declarations, which are the operator's statements about
- * the setup for the custody report. The report compares the database with this list, because a row can be
- * deleted without a trace, but an audit log entry cannot.
+ * the setup for the custody report. The report compares the database with this list, because a database row
+ * can be deleted without a trace, but an audit log entry cannot.
  */
 import type { Reducer } from '../follower/fold.ts';
 
 export const DECLARATIONS_CHANGED = 'DeclarationsChanged';
 
 export interface DeclarationsEntry {
-  /** Absent for entries that were gone from the journal before they were listed. */
+  /**
+   * The event's id. It is absent if the item stands for entries that were lost before they could be listed.
+   */
   readonly id?: string;
   /** Milliseconds since the epoch. */
   readonly time: number;
 }
 
 /**
- * The reducer of those entries. In the empty topic, it maps each entry's id to its time. The empty name has
- * the time of the last gap.
+ * Collects those entries from the log. Values are stored with `put(topic, name, value)`, and the topic is
+ * always empty. Each entry's id maps to its time. The empty name maps to the time of the last gap (lost
+ * entries).
  */
 export const declarationTimes: Reducer<number> = {
   name: 'declarations',

@@ -3,10 +3,13 @@
  * plaintext.
  *
  * Revoking a permission does not take back what was already read, so the custody report needs this history.
- * But the audit log is too long to search for each report, and its entries expire. So this reducer keeps one
- * small record for each pair of a *holder* (the recipient) and what it received, with the first and the last
- * time. Records are grouped by topic, such as the ARN of a key. If entries were lost before they were read,
- * the reducer records an unknown holder, so that the report does not conclude that nothing was delivered.
+ * But the audit log is too long to search for each report, and its entries expire. So this file's *reducer*,
+ * a function that is applied to each entry, keeps one small record for each pair of a *holder* (the
+ * recipient) and what it received, with the first and the last time. Records are grouped by topic, such as
+ * the ARN of a key. If entries were lost before they were read, the reducer records an unknown holder, so
+ * that the report does not conclude that nothing was delivered. Such a loss is called a *gap*. An entry's
+ * *body* has its details, and may have been erased. A *pool* is a set of volumes and snapshots that share
+ * blocks.
  */
 
 import { type Body, parseBody } from '../../../../verify/log/entry.ts';
@@ -35,7 +38,10 @@ export type Delivery = {
   readonly lastRead?: number;
   /** The last such read through a presigned URL. */
   readonly lastPresigned?: number;
-  /** For sessions, when the newest key that may have signed one was created. Absent if that is not known. */
+  /**
+   * For sessions, the creation time of the newest of the server's session keys under which such a session may
+   * have been issued. Absent if that is not known.
+   */
   readonly sessionKeyCreated?: number;
 };
 
@@ -53,7 +59,8 @@ export const copiesTopic = (arn: string): string => `copies/${arn}`;
 /** The `of` of an object that was re-encrypted under another key, and kept its name. */
 export const IN_PLACE = 'in-place';
 /**
- * The topic of the materials that a bucket's objects were stored under. Their `holder` names the material.
+ * The topic of the key materials that a bucket's objects were stored under. Their `holder` names the
+ * material.
  */
 export const materialsTopic = (bucketArn: string): string => `materials/${bucketArn}`;
 /**
@@ -64,7 +71,7 @@ export const poolTopic = (pool: string): string => `pool:${pool}`;
 export const xksTopic = (keyArn: string): string => `xks/${keyArn}`;
 /**
  * All federated users of an account are one holder, because their events in other accounts do not name the
- * issuer.
+ * user who created them.
  */
 export const federatedHolder = (account: string): string => `${account}/federated`;
 const ANONYMOUS_HOLDER = 'anybody';
@@ -74,7 +81,9 @@ const ANONYMOUS_HOLDER = 'anybody';
  */
 export const UNKNOWN_HOLDER = 'unknown';
 
-/** Where an operation's event names what the caller received. */
+/**
+ * The operations that deliver something, each with the kind of thing that the caller received or read from.
+ */
 const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket' | 'pool' | 'proxy'> = new Map([
   ['AssumeRole', 'credentials'],
   ['AssumeRoleWithWebIdentity', 'credentials'],
@@ -101,6 +110,7 @@ const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket' | 'pool' | 'pr
 
 const XKS_SOURCE = 'kms-xks-proxy.amazonaws.com';
 const isProxy = (arn: string): boolean => arn.startsWith('arn:aws:xks:');
+/** The S3 operations that store content. */
 const WRITES: ReadonlySet<string> = new Set([
   'PutObject',
   'PostObject',
@@ -110,12 +120,14 @@ const WRITES: ReadonlySet<string> = new Set([
   'UpdateObjectEncryption',
   'RekeyObjects',
 ]);
+/** The S3 operations whose content comes from an existing object. */
 const COPIES: ReadonlySet<string> = new Set([
   'CopyObject',
   'UploadPartCopy',
   'UpdateObjectEncryption',
   'RekeyObjects',
 ]);
+/** The KMS operations that return a new data key, and so reveal no existing data. */
 const NEW_DATA_KEYS: ReadonlySet<string> = new Set(['GenerateDataKey', 'GenerateDataKeyPair', 'Encapsulate']);
 
 /** The members that a caller and an event's `userIdentity` have in common. */
@@ -246,7 +258,7 @@ function recordWrite(
       first: time,
       last: Number(storedAt),
     });
-  // An upload is a copy if it comes from the backup.
+  // An upload counts as a copy only if it comes from the backup, in which case it has `takenFrom`.
   if (!COPIES.has(name) && takenFrom === undefined) return;
   if (from !== to) recordCopy(put, from?.split('/', 1)[0], bucket, time);
   else if (takenFrom === undefined || takenFrom !== storedUnder)
@@ -292,13 +304,15 @@ function recordIssued(
   body: Body | undefined,
   facts: EntryFacts,
 ): void {
-  // A session token is the caller's own, and outlives the access key that obtained it.
+  // Credentials from GetSessionToken belong to the caller itself. They are recorded because they outlive the
+  // access key that obtained them.
   const own = facts.name === 'GetSessionToken' && { of: delivery.holder };
   const federated = facts.name === 'GetFederationToken' && body && { of: federatedHolder(facts.account) };
   const sessionKeyCreated = body?.additionalEventData?.sessionKeyCreated;
   const signed = typeof sessionKeyCreated === 'number' && { sessionKeyCreated };
   const issued = { ...delivery, ...issuedBy(body, facts), ...own, ...federated, ...signed };
   record(put, ISSUED, issued);
+  // If the role's trust policy is open, the credentials count as delivered to the public.
   if (body?.additionalEventData?.openTrust === true)
     record(put, ISSUED, { ...issued, holder: ANONYMOUS_HOLDER });
 }

@@ -13,11 +13,14 @@ export interface KeyOutputs {
   readonly ciphertexts: number;
   readonly dataKeys: ReadonlyMap<string, number>;
   readonly plaintexts: ReadonlyMap<string, number>;
-  /** Set if entries of the journal were lost or damaged, so that the counts may be too low. */
+  /** Set if entries of the audit log were lost or damaged, so that the counts may be too low. */
   readonly isIncomplete?: true;
 }
 
-/** The outputs of a successful call, by operation. They are attributed to the last key that the call used. */
+/**
+ * The outputs of a successful call, by operation. `clear` names the count for an output in plaintext. Outputs
+ * are attributed to the last key that the call used.
+ */
 const kinds: Readonly<
   Record<string, { readonly ciphertext: boolean; readonly clear?: 'dataKeys' | 'plaintexts' }>
 > = {
@@ -34,8 +37,9 @@ const kinds: Readonly<
 };
 
 /**
- * The reducer of the counts. The topic is the key's ARN. The names are `ciphertexts`, `dataKeys PRINCIPAL`
- * and `plaintexts PRINCIPAL`. The empty topic counts the gaps in the journal.
+ * Computes the counts from the log's entries, and stores them with `put(topic, name, value)`. The topic is
+ * the key's ARN. The names are `ciphertexts`, `dataKeys PRINCIPAL` and `plaintexts PRINCIPAL`. The empty
+ * topic counts the gaps (lost entries) in the log.
  */
 export const outputCounts: Reducer<number> = {
   name: 'outputs',
@@ -51,8 +55,8 @@ export const outputCounts: Reducer<number> = {
 };
 
 /**
- * Returns the name of a principal's count. All sessions of a role share one, because callers choose their
- * session names and could otherwise add any number of counts.
+ * Returns the name of a principal's count. All sessions of a role share one count, because callers choose
+ * their session names and could otherwise add any number of counts.
  */
 function countName(clear: string, principal: string): string {
   const isSession = principal.startsWith('arn:aws:sts:');
@@ -71,7 +75,10 @@ export function keyOutputsIn(counts: ReadonlyMap<string, number>): KeyOutputs {
   };
 }
 
-/** Returns the caller, which for an entry from a file is in its body. The body may have been erased. */
+/**
+ * Returns the caller's ARN. For an entry that was read from storage, the ARN is in the entry's body, which
+ * may have been erased.
+ */
 function principalOf(entry: JournalEntry, { caller }: EntryFacts): string {
   if (caller !== undefined) return caller.arn;
   const { arn } = parseBody(entry)?.userIdentity ?? {};

@@ -1,5 +1,5 @@
 /**
- * Derives from the journal the last successful cryptographic use of each key (KMS API reference,
+ * Derives from the audit log the last successful cryptographic use of each KMS key (KMS API reference,
  * "GetKeyLastUsage").
  */
 import type { KeyLastUsageTrackingOperation } from '../../../../base/aws/shapes/kms.ts';
@@ -32,8 +32,9 @@ const TRACKED: ReadonlySet<string> = new Set<KeyLastUsageTrackingOperation>([
 const isTracked = (name: string): name is KeyLastUsageTrackingOperation => TRACKED.has(name);
 
 /**
- * The reducer of last uses. Each topic is a key's ARN, and has a single value, under the empty name. Every
- * key that a call used counts, such as both keys of ReEncrypt.
+ * Computes the last uses from the log's entries. Values are stored with `put(topic, name, value)`. The topic
+ * is a key's ARN, the name is always empty, and null removes the value. Every key that a call used counts,
+ * such as both keys of ReEncrypt.
  */
 export const keyUsage: Reducer<KeyUsage> = {
   name: 'usage',
@@ -49,7 +50,8 @@ export const keyUsage: Reducer<KeyUsage> = {
 };
 
 /**
- * The reducer of the time since which uses are tracked, in ms since the epoch. Its topic and name are empty.
+ * Computes the time since which uses are tracked, in ms since the epoch. That is the time of the log's first
+ * entry, or of the last gap (lost entries).
  */
 export const trackingStart: Reducer<number> = {
   name: 'since',

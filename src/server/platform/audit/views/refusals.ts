@@ -2,7 +2,7 @@
  * Finds refused requests by request id or event id, so that an account's administrators can look up the
  * reason (STS API reference, "DecodeAuthorizationMessage"). Only the account's recent entries are searched,
  * because a full search would be too expensive. The operator's `lockholm policy explain` searches the whole
- * journal.
+ * audit log.
  */
 import type { Refusal } from '../../../../base/aws/call.ts';
 import { accountInArn } from '../../../../base/ids.ts';
@@ -10,7 +10,7 @@ import { FairQueue } from '../../../../base/scheduling/fair-queue.ts';
 import { envelopeIncludes, parseEvent } from '../../../../verify/log/entry.ts';
 import { type AccountLog, isOwnerCopy, type JournalEntry } from '../contract.ts';
 
-/** The limits of one search. A block has at most 1 MiB. */
+/** The limits of one search. Entries are stored in blocks of at most 1 MiB. */
 const SEARCH_ENTRIES = 10_000;
 const SEARCH_BLOCKS = 200;
 
@@ -48,4 +48,5 @@ function mayKnow(account: string, { resource, missing }: Refusal): boolean {
   const owner = accountInArn(resource);
   return owner === '' || owner === account || OWN_KINDS.has(missing[0] ?? '');
 }
+/** The kinds of policy that belong to the caller. */
 const OWN_KINDS: ReadonlySet<string> = new Set(['identity', 'boundary', 'session']);

@@ -1,6 +1,7 @@
 /**
- * The *views*: queries that are answered from the audit log, such as a key's last use. Each has a reducer
- * that derives its data from the entries, and one `Follower` feeds all the reducers.
+ * The *views*: queries that are answered from the audit log, such as a key's last use. Each view has a
+ * *reducer*, which derives values from the entries and stores them by topic and name. One `Follower` reads
+ * the log and feeds all the reducers. A *gap* is a range of entries that were lost.
  */
 import type { Clock } from '../../../../base/clock.ts';
 import { RowError } from '../../database/rows-contract.ts';
@@ -12,7 +13,7 @@ import { type Delivery, deliveries, UNREADABLE } from './deliveries.ts';
 import { type KeyOutputs, keyOutputsIn, outputCounts } from './key-outputs.ts';
 import { type KeyUsage, keyUsage, trackingStart } from './last-usage.ts';
 
-/** The name of the snapshot. */
+/** The name under which the derived values are saved in the database. */
 const VIEWS = 'views';
 
 interface LastUsage {
@@ -23,29 +24,29 @@ interface LastUsage {
 }
 
 /**
- * Results include every acknowledged event. If the data cannot be read, methods reject like `Follower.read`,
- * because no default would be safe.
+ * Results include every acknowledged event. If the data cannot be read, methods reject with RowError or
+ * JournalError, because no default would be safe.
  */
 export interface Views {
   readonly lastUsage: (keyArn: string) => Promise<LastUsage>;
   /** Returns the counts of ciphertexts, data keys and plaintexts that a key has produced. */
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   /**
-   * Returns the last request that an access key signed. A later gap in the journal counts as a use, unless
+   * Returns the last request that an access key signed. A later gap in the log counts as a use, unless
    * the gap was before `created`, in ms since the epoch.
    */
   readonly accessKeyUse: (accessKeyId: string, created?: number) => Promise<AccessKeyUse | undefined>;
   /**
-   * Returns the principals that were issued credentials or received plaintext. If a page is damaged, it
-   * returns one unknown holder.
+   * Returns the principals that were issued credentials or received plaintext. If the saved values are
+   * damaged, it returns one unknown principal.
    */
   readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
   /**
-   * Returns when permissions may last have changed, in ms since the epoch. A start counts, because settings
-   * may differ.
+   * Returns when permissions may last have changed, in ms since the epoch. A server start counts, because
+   * settings may differ.
    */
   readonly permissionsChangedAt: () => Promise<number>;
-  /** Returns the journal's changes of declarations, oldest first. */
+  /** Returns the logged changes to the operator's declarations for the custody report, oldest first. */
   readonly declarations: () => Promise<readonly DeclarationsEntry[]>;
 }
 
@@ -89,7 +90,8 @@ export function createViews(parts: ViewsParts): { readonly views: Views; readonl
   const views: Views = {
     async lastUsage(keyArn) {
       const last = (await follower.read(keyUsage, keyArn)).get('');
-      // A repair may have lost the use, so the start of tracking is read afterwards.
+      // Read the start of tracking second. A repair of the saved values may have lost the use, and then moves
+      // that start forward.
       return { last, trackingStart: (await follower.read(trackingStart, '')).get('') ?? clock.now() };
     },
     async keyOutputs(keyArn) {

@@ -40,7 +40,7 @@ export interface DevParts {
   readonly rows: Rows;
   readonly clock: Clock;
   readonly sessionKeys: () => SessionKeys;
-  /** Regions that are served; all when absent. */
+  /** The Regions that are served. If this is absent, all Regions are served. */
   readonly regions?: ReadonlySet<string>;
   /** Creates an account that does not exist yet. */
   readonly ensureAccount: (id: AccountId) => Promise<void>;
@@ -127,13 +127,14 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
   }
 
   /**
-   * Returns the caller of a session. Returns undefined for a token in another format, because clients that
-   * are configured for other emulators send `test`.
+   * Returns the caller of a session. Returns undefined for a session token in another format, because clients
+   * that are configured for other emulators send `test`.
    */
   async #sessionOf(accessKeyId: string, token: string): Promise<Caller | undefined> {
     const claims = decodeSession(token);
     if (claims?.accessKeyId !== accessKeyId) return undefined;
     const { source, account } = claims;
+    // An empty `source` means a session of the account's root user.
     const entity = source === '' ? undefined : await this.#parts.rows.get(userOrRoleTable, source);
     if (source !== '' && entity?.value.account !== account) throw unrecognized();
     if (isEndedByRemoval(claims, (await findPersonRow(this.#parts.rows, claims))?.value))

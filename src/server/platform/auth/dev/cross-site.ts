@@ -15,8 +15,8 @@ import type { HttpHead } from '../../../../base/net/http-head.ts';
  */
 const LOCAL = /(?:^|\.)(?:localhost|local|internal|test|home\.arpa|localhost\.localstack\.cloud)$/;
 /**
- * Only AWS controls the DNS for these names, so they are safe as hosts. Customers serve pages there, so they
- * are not safe as origins.
+ * Matches AWS's names. Only AWS controls their DNS, so they are safe in the Host header. AWS's customers
+ * serve pages there, so they are not safe as origins.
  */
 const AWS = /\.amazonaws\.com$/;
 
@@ -29,8 +29,8 @@ const isLocalName = (name: string, domains: readonly string[]): boolean =>
   !name.includes('.') || LOCAL.test(name) || domains.some((domain) => `.${name}`.endsWith(`.${domain}`));
 
 /**
- * Any site can serve pages from its IP address, so only loopback addresses and the server's own (`host`) are
- * local.
+ * Whether a page's origin is local. Any site can serve pages from its IP address, so only loopback addresses
+ * and the server's own (`host`) are local.
  */
 function isLocalOrigin(origin: string, host: string, domains: readonly string[]): boolean {
   const name = URL.parse(origin)?.hostname ?? '';

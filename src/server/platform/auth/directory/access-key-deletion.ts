@@ -1,4 +1,6 @@
-/** Deletes access keys. A user's row lists its access keys, so a deletion must update that row too. */
+/**
+ * Deletes access keys. A user's database row lists its access keys, so a deletion must update that row too.
+ */
 
 import type { RowsChange, Stored } from '../../database/rows-contract.ts';
 import { joinChanges } from '../../database/table.ts';

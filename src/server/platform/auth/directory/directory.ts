@@ -1,7 +1,7 @@
 /**
- * Looks up and changes IAM entities. Names are case-insensitive, so the table `iam-name` indexes them as
- * `<account>/<kind>/<name in lower case>`. A deleted name keeps its row, with a null id, so that the row's
- * version never restarts.
+ * Looks up and changes IAM entities, such as users, roles and policies. Names are case-insensitive, so the
+ * table `iam-name` indexes them as `<account>/<kind>/<name in lower case>`. A deleted name keeps its row,
+ * with a null id, so that the row's version number, by which commits detect conflicts, never restarts.
  */
 
 import type { ServiceError } from '../../../../base/errors.ts';
@@ -22,7 +22,7 @@ import {
 import { alreadyExists, noSuchEntity } from './errors.ts';
 
 interface NameRecord {
-  /** Null after the entity was deleted. */
+  /** The entity's unique id, or null after the entity was deleted. */
   readonly id: string | null;
 }
 
@@ -88,7 +88,7 @@ export class Directory {
     const found = await this.#name(account, kind, name);
     if (found === undefined || found.value.id === null) return undefined;
     const entity = await this.byId(kind, found.value.id);
-    // The entity may have been renamed between the two reads.
+    // Check the name again, because the entity may have been renamed between the two reads.
     return entity?.value.name.toLowerCase() === name.toLowerCase() ? entity : undefined;
   }
 

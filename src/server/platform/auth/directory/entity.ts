@@ -1,8 +1,8 @@
 /**
- * Defines the stored form of IAM entities. The table `iam` has one row for each user, group, role, policy,
- * instance profile and OIDC provider, keyed by unique id. A row holds its inline policies and references to
- * its attached ones. Authorising a user therefore reads only the rows of the user, its groups and their
- * policies, and never scans.
+ * Defines the stored form of IAM entities. The database table `iam` has one row for each user, group, role,
+ * policy, instance profile and OIDC provider, keyed by unique id. A row holds its inline policies and
+ * references to its attached policies. Authorising a user therefore reads only the rows of the user, its
+ * groups and their policies, and never scans.
  */
 
 import type { Tag } from '../../../../base/aws/shapes/iam.ts';
@@ -15,7 +15,10 @@ import { defineTable, type Table } from '../../database/table.ts';
 export type EntityKind = 'user' | 'group' | 'role' | 'policy' | 'instance-profile' | 'oidc-provider';
 
 interface Entity {
-  /** Never reused: a new user with an old name gets a new id, and none of the old user's permissions. */
+  /**
+   * The unique id. It is never reused: a new user with an old name gets a new id, and none of the old user's
+   * permissions.
+   */
   readonly id: string;
   readonly account: AccountId;
   readonly name: string;
@@ -63,7 +66,7 @@ export interface Role extends Holder {
 }
 
 export interface PolicyVersion {
-  /** Such as `v1`. */
+  /** The version's id, such as `v1`. */
   readonly id: string;
   readonly document: string;
   readonly created: number;
@@ -87,7 +90,7 @@ export interface InstanceProfile extends Entity {
 }
 
 export interface OidcProvider extends Entity {
-  /** Audiences. `name` is the issuer's URL without `https://`. */
+  /** The accepted audiences. The provider's `name` is the issuer's URL without `https://`. */
   readonly clientIds: readonly string[];
   readonly thumbprints: readonly string[];
 }
@@ -137,7 +140,7 @@ export const idPrefixes: Readonly<Record<EntityKind, string>> = {
 };
 
 const BASE32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
-/** 85 random bits. */
+/** The number of random characters in an id, which gives 85 random bits. */
 const ID_CHARACTERS = 17;
 
 /** Returns a random unique id of 21 characters, whose prefix identifies the kind. */

@@ -1,8 +1,8 @@
 /**
  * Looks up managed policies by ARN or by stored reference.
  *
- * Rows refer to a customer managed policy by its unique id, and to an AWS managed policy by its ARN, which no
- * tenant can claim. Clients refer to both by ARN.
+ * Database rows refer to a customer managed policy by its unique id, and to an AWS managed policy by its ARN,
+ * which no tenant can claim. Clients refer to both by ARN.
  */
 import { ServiceError } from '../../../../base/errors.ts';
 import type { AccountId } from '../../../../base/ids.ts';
@@ -21,13 +21,13 @@ export interface FoundPolicy {
   readonly path: string;
   /** The document of the default version. */
   readonly document: string;
-  /** Undefined for AWS managed policies, which have no row. */
+  /** The policy's row. It is undefined for AWS managed policies, which are not in the database. */
   readonly stored: StoredEntity<'policy'> | undefined;
 }
 
 /**
  * Looks up a policy. Throws ValidationError or InvalidInput for a malformed ARN, NoSuchEntity for an unknown
- * one.
+ * policy.
  */
 export async function requirePolicy(
   directory: Directory,

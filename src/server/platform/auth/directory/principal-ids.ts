@@ -26,7 +26,8 @@ const sessionArn = ({ account, name }: Role, session: string): string =>
 
 /**
  * Replaces user and role ARNs with unique ids, in a new policy whose syntax is valid. Throws
- * MalformedPolicyDocument if an ARN or id names one that does not exist, or a list of principals is empty.
+ * MalformedPolicyDocument if an ARN or id names a user or role that does not exist, or a list of principals
+ * is empty.
  */
 export async function toPrincipalIds(directory: Directory, document: string): Promise<string> {
   refuseEmptyPrincipals(document);
@@ -65,6 +66,7 @@ function refuseEmptyPrincipals(document: string): void {
 export const toPrincipalArns = (directory: Directory, document: string): Promise<string> =>
   replacePrincipals(JSON.stringify(normalisePolicy(JSON.parse(document))), async (name) => {
     const [id = '', session] = name.split(':');
+    // The unique ids of users begin with AIDA, and those of roles with AROA.
     if (id.startsWith('AIDA')) {
       const user = await directory.byId('user', id);
       return user === undefined ? name : entityArn('user', user.value);

@@ -20,7 +20,7 @@ export interface Credential {
   readonly region: Region | undefined;
   readonly service: string;
   readonly terminator: string;
-  /** Without the access key id, as in the string to sign. */
+  /** The credential scope: the credential without the access key id, as in the string to sign. */
   readonly scope: string;
 }
 
@@ -29,9 +29,9 @@ export interface SignatureTerms {
   /** The header text before the signature, or undefined if the signature is not the last field. */
   readonly prefix: string | undefined;
   readonly credential: Credential;
-  /** As in the header. */
+  /** The value of SignedHeaders, as it was sent. */
   readonly signedHeadersText: string;
-  /** In the order of the header. */
+  /** The names in SignedHeaders, in their order. */
   readonly signedHeaders: ReadonlySet<string>;
 }
 
@@ -116,7 +116,8 @@ function absentFields(header: string, absent: readonly string[], dated: boolean)
 }
 
 /**
- * Errors contain a hash of the header, as on AWS, because a client may have put a secret into it by mistake.
+ * Errors contain a hash of the header instead of its text, as on AWS, because a client may have put a secret
+ * into it by mistake.
  */
 const digest = (header: string): string => hash('sha256', header, 'base64');
 

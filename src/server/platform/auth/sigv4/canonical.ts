@@ -82,7 +82,10 @@ function canonicalPath(path: string, style: PathStyle): string {
   return PATH_UNRESERVED.test(normal) ? normal : normal.split('/').map(encodeBytes).join('/');
 }
 
-/** Clients may sign a character escaped but send it unescaped. Operations read `+` as a space. */
+/**
+ * Decodes a segment and encodes it again. Clients may sign a character escaped but send it unescaped.
+ * Operations read `+` as a space.
+ */
 const reencode = (segment: string): string => encodeBytes(decodeBytes(segment.replaceAll('+', ' ')));
 
 /** Removes dot segments (RFC 3986, section 5.2.4), and also empty segments. */

@@ -10,9 +10,9 @@ export const SIGNED_CHUNKS = 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD';
 
 /** Verifies the chunks of one body, in order. Each method returns whether the signature is valid. */
 export interface ChunkVerifier {
-  /** `sha256` of the chunk's data, hexadecimal. */
+  /** `sha256` is the hex hash of the chunk's data. */
   chunk(sha256: string, signature: string): boolean;
-  /** `sha256` of the trailing headers, each as `name:value` and a line feed. */
+  /** `sha256` is the hex hash of the trailing headers, each as `name:value` and a line feed. */
   trailer(sha256: string, signature: string): boolean;
 }
 
@@ -26,13 +26,14 @@ export const chunkVerifier = (seed: ChunkSeed | typeof ANY_SIGNATURE): ChunkVeri
 /** The signing key and request signature that start the chain of chunk signatures. */
 export interface ChunkSeed {
   readonly key: KeyObject;
-  /** Hexadecimal. */
+  /** The request's signature, in hexadecimal. */
   readonly signature: string;
   /** YYYYMMDDTHHMMSSZ. */
   readonly time: string;
   readonly scope: string;
 }
 
+/** The SHA-256 of the empty string. */
 const EMPTY = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855';
 
 /** Verifies the chain with constant-time comparisons. After a failure, the caller MUST reject the body. */

@@ -6,7 +6,9 @@ import { unrecognized } from '../signature-errors.ts';
 import type { Credential } from './authorization.ts';
 import type { SigningKey } from './signing-keys.ts';
 
-/** The fixed session token that marks a console key. It is not a secret. */
+/**
+ * The fixed session token that marks a request as signed with a console link or session. It is not a secret.
+ */
 export const CONSOLE_TOKEN = 'console';
 
 /**

@@ -34,7 +34,7 @@ export function parsePresigned(head: HttpHead, now: number): Presigned {
   if (one('Algorithm') !== ALGORITHM) throw malformed('only supports AWS4-HMAC-SHA256');
   const time = signatureTime(new HttpHead('GET', '/', ['x-amz-date', one('Date')], ''));
   if (time === undefined) throw malformed('requires a date');
-  // Only S3 requires an expiry. Without one, a URL is valid for as long as a signature in a header.
+  // Only S3 requires an expiry. Without an expiry, a URL is valid for as long as a signature in a header.
   const hasExpiry = query.has('X-Amz-Expires') || one('Credential').includes('/s3/');
   checkLifetime(time, hasExpiry ? one('Expires') : String(SKEW_MS / 1000), now);
   const header =

@@ -1,10 +1,12 @@
 /**
  * Caches the daily signing keys of Signature Version 4, which the engine process derives from access key
  * secrets. A key enters the main cache only after it has verified a signature, so unauthenticated clients
- * cannot evict keys in use. It is dropped at the end of the day, or when the access key's row changes.
+ * cannot evict keys in use. It is dropped at the end of the day, or when the access key's database row
+ * changes.
  *
  * An attacker who knows an access key id can invent Regions, and each needs its own key. Derivation is
- * therefore rate-limited for scopes that have not had a valid signature.
+ * therefore rate-limited for scopes (combinations of access key, Region and service) that have not had a
+ * valid signature.
  */
 
 import { createSecretKey, type KeyObject } from 'node:crypto';
@@ -31,15 +33,20 @@ export interface SigningKey extends Signer {
   readonly key: KeyObject;
 }
 
+/** A stored credential. `token` is its encrypted secret, which only the engine can decrypt. */
 export type CredentialRow = Pick<AccessKey, 'token' | 'user'> & Partial<Pick<AccessKey, 'status'>>;
 
-/** The long-term credentials that a verifier accepts, by access key id. It accepts no other kind. */
+/**
+ * The long-term credentials that a verifier accepts, by access key id. A verifier accepts only one kind, such
+ * as IAM's access keys.
+ */
 export interface CredentialKind<Row extends CredentialRow = CredentialRow> {
   readonly table: Table<Row>;
+  /** Returns the context without which the credential's secret cannot be decrypted. */
   binding(accessKeyId: string, row: Row): Binding;
-  /** Resolves with undefined if the credential may not sign. */
+  /** Finds the credential's owner. Resolves with undefined if the credential may not sign. */
   findSigner(row: Stored<Row>, rows: Rows): Promise<Signer | undefined>;
-  /** Resolves with undefined unless the credential has ended with the removal of a person. */
+  /** Finds the owner only if the credential has ended because its single sign-on (SSO) user was removed. */
   findRemovedSigner?(row: Stored<Row>, rows: Rows): Promise<Signer | undefined>;
 }
 
@@ -182,8 +189,8 @@ export class SigningKeys {
 
   /**
    * Derives a session's signing key from its token, which has these claims. Resolves with undefined if the
-   * token belongs to another access key, or if its role or user was deleted. `wanted` is as for
-   * `findSessionSigner`.
+   * token belongs to another access key, or if its role or user was deleted. If `wanted` is `removed`, it
+   * finds only the sessions of removed SSO users.
    */
   async loadSession(
     credential: Credential,

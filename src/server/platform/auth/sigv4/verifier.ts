@@ -52,13 +52,16 @@ import { type CredentialKind, type SigningKey, SigningKeys } from './signing-key
 import { checkSkew, type SignatureTime, signatureTime } from './time.ts';
 
 export interface SigV4Parts extends SignatureParts {
-  /** Regions that are served; all when absent. */
+  /** The Regions that are served. If this is absent, all Regions are served. */
   readonly regions?: ReadonlySet<string>;
   /** The accepted host names, without port. If absent, any name is accepted. */
   readonly hosts?: ReadonlySet<string>;
-  /** If present, a request with a session token must be signed with one of these, not an STS session. */
+  /**
+   * If present, a request with a session token must be signed with a session of the web console, not with an
+   * STS session.
+   */
   readonly consoleSessions?: ConsoleSessions;
-  /** Default: the access keys of IAM. */
+  /** The kind of long-term credential to accept. The default is IAM's access keys. */
   readonly credentials?: CredentialKind;
 }
 
@@ -71,7 +74,7 @@ export interface SigV4Policy {
 }
 export const standardPolicy: SigV4Policy = { path: 'normalised' };
 
-/** Seven days, as for a signature in the query. */
+/** The maximum age of a POST form's signature: seven days, as for a presigned URL. */
 const MAX_FORM_AGE = 7 * DAY_MS;
 const TERMINATOR = 'aws4_request';
 const DATE_LENGTH = 8;
@@ -88,6 +91,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
   readonly #parts: SigV4Parts;
   readonly #policies: ReadonlyMap<string, SigV4Policy>;
   readonly #keys: SigningKeys;
+  /** Parsed Authorization headers, keyed by their text before the signature. */
   readonly #terms = new LruCache<SignatureTerms>({ bytes: 64 * MIB, sizeOf: () => TERMS_BYTES });
 
   /** `policies` overrides `standardPolicy`, by service name. */
@@ -267,7 +271,8 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     if (!signed.has('host')) throw notSigned("Host' or ':authority");
     for (const name of head.names) {
       if (!name.startsWith('x-amz-') || signed.has(name)) continue;
-      // This header only repeats what a presigned URL implies.
+      // Allow one unsigned header in a presigned URL's request, because it only repeats what a presigned URL
+      // implies.
       const isImplied = name === 'x-amz-content-sha256' && head.get(name) === 'UNSIGNED-PAYLOAD';
       if (!isImplied || type !== 'REST-QUERY-STRING') throw notSigned(name);
     }
@@ -284,7 +289,10 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
   }
 }
 
-/** Returns the credential's Region, or undefined if it is not served. Without `regions`, all are served. */
+/**
+ * Returns the credential's Region, or undefined if it is not served. Without `regions`, all Regions are
+ * served.
+ */
 export function servedRegion(
   { region, regionText }: Credential,
   { regionNames }: SigV4Policy,
@@ -320,6 +328,7 @@ function senderOf(signed: SignedRequest, { key, caller }: SigningKey, region: Re
 function verifySignature(signed: SignedRequest, key: SigningKey, region: Region): Authenticated {
   const matches = (collapsed?: Collapsed): boolean =>
     signatureMatches(key, textToSign(signed, collapsed), signed.signature);
+  // SDKs differ in whether they collapse tabs in header values, so try both forms.
   if (matches() || (signed.head.values.some(hasTab) && matches('spaces')))
     return senderOf(signed, key, region);
   const { head, terms, path, payloadHash, text } = signed;

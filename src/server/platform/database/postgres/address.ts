@@ -1,4 +1,7 @@
-/** Parses the URL of a database. Its parameters have libpq's names (PostgreSQL manual, section 34.1.2). */
+/**
+ * Parses the URL of a PostgreSQL database. Its parameters have libpq's names (PostgreSQL manual, section
+ * 34.1.2).
+ */
 import { isIPv4 } from 'node:net';
 import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import { authoritiesFile, certificateFiles } from '../../../../base/files/trust/material.ts';
@@ -65,7 +68,10 @@ export function trustSourcesOf({ sslMode, sslFiles }: PostgresAddress) {
 
 const NO_FILES = { ca: undefined, cert: undefined, key: undefined };
 
-/** As in libpq, `require` verifies the chain only if a root certificate is given. */
+/**
+ * Returns the driver's TLS options. As in libpq, `require` verifies the chain only if a root certificate is
+ * given.
+ */
 export function tlsOptions(
   { host, sslMode, sslFiles: { ca } }: PostgresAddress,
   authorities: string | undefined,
@@ -77,7 +83,8 @@ export function tlsOptions(
     ...(authorities !== undefined && { ca: authorities }),
     ...client,
     rejectUnauthorized: sslMode !== 'require' || ca !== undefined,
-    // The driver passes no name for an IP address, and Node would then compare with `localhost`.
+    // Check the name against `host` explicitly. The driver passes no name for an IP address, and Node would
+    // then compare with `localhost`.
     checkServerIdentity: (_name, certificate) =>
       checksName ? checkServerIdentity(host, certificate) : undefined,
   };

@@ -1,6 +1,6 @@
 /**
  * Group commit for PostgreSQL. A node has at most one commit statement in progress, and the changes that
- * arrive meanwhile are sent together in the next one.
+ * arrive meanwhile are sent together in the next statement.
  */
 import {
   type CommitResult,
@@ -94,7 +94,7 @@ export class CommitQueue {
 const base64 = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
 
-/** Returns a change as the functions in migrations/ read it. */
+/** Encodes a change as the JSON that the SQL functions in migrations/ expect. Version 0 deletes a row. */
 function encodeChange(change: StoreChange): string {
   const { put = [], delete: deleted = [], expectEmpty = [], newMacs = [], repairs = [] } = change;
   const putBack = repairs.flatMap(({ table, id, row }) => (row ? [{ ...row, table, id }] : []));

@@ -70,18 +70,20 @@ export class Database implements Queryable {
    */
   readonly failed: Promise<StoreError>;
   /**
-   * Called when the gate (gate.ts) refuses a statement. Statements wait until it resolves. It MUST NOT
+   * Called when a statement is refused because the database may have lost commits, as after a failover
+   * (gate.ts). The callback checks for such a loss. Statements wait until the callback resolves. It MUST NOT
    * reject.
    */
   onGated: (() => Promise<void>) | undefined;
   /** For how many milliseconds a statement is retried. A change also applies to those in progress. */
   waitMs = DATABASE_WAIT_MS;
+  /** The running call of `onGated`, if any. */
   #checking: Promise<void> | undefined;
   readonly #fail: (error: StoreError) => void;
   readonly #pool: pg.Pool;
   readonly #trust: readonly TrustMaterial<unknown>[];
   readonly #busy = new Set<pg.PoolClient>();
-  /** When each connection last answered, by `performance.now`. Those in a transaction are left out. */
+  /** When each connection last answered, by `performance.now`. Connections in a transaction are left out. */
   readonly #answeredAt = new Map<pg.PoolClient, number>();
   /** When each statement in progress was sent. */
   readonly #sentAt = new Map<pg.PoolClient, number>();
@@ -150,7 +152,7 @@ export class Database implements Queryable {
 
   /**
    * Begins a transaction, which the caller MUST end. Its statements are not retried. A node can freeze
-   * between them and keep its locks for ten seconds, so take none that calls need.
+   * between them and keep its locks for ten seconds, so do not take locks that API calls need.
    */
   begin(mode: TransactionMode = 'READ COMMITTED'): Promise<Transaction> {
     return this.#retry(undefined, async (client, ms) => {
@@ -160,7 +162,7 @@ export class Database implements Queryable {
     });
   }
 
-  /** Runs `work` in a transaction, and commits unless it rejects. See `begin`. */
+  /** Runs `work` in a transaction, and commits unless `work` rejects. The restrictions of `begin` apply. */
   async transaction<T>(work: (transaction: Queryable) => Promise<T>): Promise<T> {
     const transaction = await this.begin();
     try {
@@ -172,7 +174,7 @@ export class Database implements Queryable {
     }
   }
 
-  /** Fails the statements in progress. */
+  /** Closes the pool. Statements in progress fail. */
   close(): Promise<void> {
     this.#failure ??= new StoreError('unavailable', 'the store is closed');
     this.#stopUnblocking();
@@ -225,7 +227,8 @@ export class Database implements Queryable {
         if (client) this.#release(client, true);
         if (cause instanceof SilenceError) this.#dropSilentConnections();
         const { error, kind } = this.#diagnose(cause);
-        // `full` would imply that nothing was written, but an earlier attempt may have been applied.
+        // Report `unavailable` instead. `full` would imply that nothing was written, but an earlier attempt
+        // may have been applied.
         if (isInDoubt && error.code === 'full') throw new StoreError('unavailable', error.message);
         if (kind === 'unprepared' && remaining() > 0) continue;
         if (kind === 'gated' && this.#checking && remaining() > 0) continue;
@@ -252,6 +255,7 @@ export class Database implements Queryable {
     for (const [client, at] of this.#answeredAt) if (at <= since) client.connection.stream.destroy();
   }
 
+  /** If a statement has waited long, ends the sessions of unresponsive nodes that block it. */
   async #unblock(): Promise<void> {
     const since = performance.now() - BLOCKED_MS;
     if (this.#isUnblocking || !this.#sentAt.values().some((at) => at <= since)) return;

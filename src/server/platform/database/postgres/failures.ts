@@ -1,4 +1,4 @@
-/** Maps PostgreSQL's error codes (PostgreSQL manual, appendix A) to store errors. */
+/** Maps PostgreSQL's error codes (PostgreSQL manual, appendix A) to `StoreError`s. */
 import pg from 'pg';
 import { messageOf } from '../../../../base/errors.ts';
 import { DatabaseDownError, StoreError, type StoreErrorCode } from '../contract.ts';
@@ -56,6 +56,8 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ['57', transient],
   ['XX001', damaged],
   ['XX002', damaged],
+  // Lockholm's SQL functions raise the LH codes: LH001 for a different schema, the others for a database that
+  // may have lost commits.
   ['LH001', { code: 'newer-schema', kind: 'fatal', advice: 'Run the release that the other nodes run' }],
   ['LH002', gated],
   ['LH003', gated],
@@ -64,7 +66,7 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
 /** Converts an error of the driver. The message never has a row's content or the password. */
 export function diagnose(cause: unknown, name: string): { error: StoreError; kind: Rule['kind'] } {
   const rule = ruleFor(cause);
-  // Node's advice names a flag that Lockholm does not have.
+  // Remove Node's own advice, because it names a flag that Lockholm does not have.
   const detail = messageOf(cause instanceof AggregateError ? cause.errors[0] : cause).replace(
     /; if the root CA .*/,
     '',

@@ -13,15 +13,15 @@ import { type Row, StoreError, type TableName } from '../contract.ts';
 import type { PostgresAddress } from './address.ts';
 import { Database, type Queryable } from './database.ts';
 
-/** Identifies a group of commits. */
+/** Identifies a group of commits by its sequence number (`position`) and a random id (`mark`). */
 export interface CommitMark {
   readonly position: string;
   readonly mark: string;
 }
 
-/** The last commit that a node or a host has seen. */
+/** The last commit that a node, or a host of HSMs or volumes, has seen. */
 export interface SeenCommit extends CommitMark {
-  /** The id of the database, and how many losses it had accepted. */
+  /** The id of the database, and how many losses of commits had been accepted for it. */
   readonly id: string;
   readonly accepted: number;
 }
@@ -42,8 +42,10 @@ export interface PendingGap {
   readonly leaves?: string | undefined;
 }
 
+/** The content of the `head` row. */
 export interface GateHead extends SeenCommit {
   readonly isOpen: boolean;
+  /** The position up to which the record of past commits has been deleted. */
   readonly pruned: string;
   readonly schema: number;
   /** Counts the times that the gate has opened. */
@@ -117,6 +119,7 @@ export class Gate {
     return this.#seen && { id, accepted, ...this.#seen };
   }
 
+  /** Records a commit that the database has reported, if it is the newest so far. Returns its argument. */
   see<T extends CommitMark>(found: T): T {
     const { position, mark } = found;
     if (this.#seen === undefined || BigInt(position) > BigInt(this.#seen.position))
@@ -124,7 +127,10 @@ export class Gate {
     return found;
   }
 
-  /** Lets this node write again, after it has compared the database that has this head. */
+  /**
+   * Lets this node write again. Call it once the node has checked for lost commits in the database that has
+   * this head.
+   */
   pass(head: GateHead): void {
     this.#passed = head;
   }
@@ -141,8 +147,8 @@ export class Gate {
   }
 
   /**
-   * Whether the database lacks the commit in some node's `lastLine`; undefined if it is too old. Rejects with
-   * StoreError.
+   * Whether the database lacks the commit in some node's `lastLine`; undefined if the commit is too old to
+   * check. Rejects with StoreError.
    */
   async lacks(line: string): Promise<boolean | undefined> {
     const [, id = '', accepted, position = '', mark = ''] = LINE.exec(line) ?? [];

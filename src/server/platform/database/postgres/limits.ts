@@ -13,7 +13,7 @@ import pg from 'pg';
 export const STATEMENT_MS = 5000;
 /** A single statement waits this long for a lock. It is then sent again. */
 const LOCK_MS = 3000;
-/** A session that can write is ended if its client is silent for this long. */
+/** A database session that can write is ended if its client is silent for this long. */
 const SILENT_MS = 10_000;
 export const TRANSACTION_STATEMENT_MS = 60_000;
 /**
@@ -35,7 +35,7 @@ export const beginSql = (mode: TransactionMode): string => `BEGIN ISOLATION LEVE
 /**
  * Ends the sessions of this role that have written, wait for a silent client, and block a node. No timeout of
  * PostgreSQL covers a client that falls silent in the middle of a message. A commit that waits for a standby
- * is never ended, because that would make it visible before it is replicated.
+ * is never ended, because that would make the commit visible before it is replicated.
  */
 export const END_SILENT_BLOCKERS = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
   WHERE usename = current_user AND backend_xid IS NOT NULL AND wait_event IN ('ClientRead', 'ClientWrite')

@@ -1,4 +1,7 @@
-/** Writes rows directly into a PostgreSQL database that no node is using, for a restore or a roll forward. */
+/**
+ * Writes rows directly into a PostgreSQL database that no node is using, for a restore, or to roll the
+ * database forward from the backup after it has lost commits.
+ */
 import { type ReadSnapshot, type Row, StoreError, type TableName } from '../contract.ts';
 import { countTable } from '../recount.ts';
 import type { Database, Queryable } from './database.ts';
@@ -39,8 +42,8 @@ export const recordRestore = (database: Queryable, id: string) =>
   );
 
 /**
- * Copies all rows of a read snapshot into an empty database, atomically. The change feed begins at the
- * snapshot's position.
+ * Copies all rows of a read snapshot into an empty database, atomically. The change feed (the list of changed
+ * rows) begins at the snapshot's position.
  */
 export const loadRows = (database: Database, readSnapshot: ReadSnapshot, restore: string): Promise<void> =>
   database.transaction(async (transaction) => {
@@ -56,8 +59,8 @@ export const loadRows = (database: Database, readSnapshot: ReadSnapshot, restore
   });
 
 /**
- * Writes rows as they are. Version 0 deletes a row. No two may have the same table and id. It deletes all
- * tallies, because they no longer match the rows.
+ * Writes rows as they are. Version 0 deletes a row. No two rows may have the same table and id. It also
+ * deletes all tallies (row counts by bucket), because they no longer match the rows.
  */
 export const replaceRows = (database: Queryable, rows: readonly Row[]) =>
   database.query(
@@ -74,7 +77,8 @@ export const replaceRows = (database: Queryable, rows: readonly Row[]) =>
 /** Empties some tables and the change feed, and continues at `position`. */
 export async function resetChangeFeed(database: Queryable, emptied: readonly TableName[], position: string) {
   await database.query('DELETE FROM lockholm.stored_row WHERE tbl = ANY ($1)', [emptied]);
-  // The next start recounts. It would take an outdated count of objects as evidence of lost rows.
+  // Reset the buckets' row counts. The next startup counts the rows again, and would take an outdated count
+  // of objects as evidence of lost rows.
   if (emptied.includes(countTable.name))
     await database.query("UPDATE lockholm.ledger SET row_count = 0 WHERE account = ''");
   await database.query('DELETE FROM lockholm.change');

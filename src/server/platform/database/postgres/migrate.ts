@@ -34,8 +34,8 @@ async function readSupportedSchema(database: Database): Promise<number> {
 }
 
 /**
- * Applies the pending migrations in one transaction. If several nodes call this at once, the others find it
- * done.
+ * Applies the pending migrations in one transaction. If several nodes call this at once, only the first node
+ * migrates.
  */
 export function migrate(database: Database): Promise<void> {
   return database.transaction(async (transaction) => {
@@ -73,7 +73,7 @@ export async function upgrade(address: PostgresAddress): Promise<Readonly<Record
 }
 
 /**
- * Creates the schema in a new database. An existing one is never migrated here, because older nodes may be
+ * Creates the schema in a new database. An existing schema is never migrated here, because older nodes may be
  * using it.
  */
 export async function ensureSchema(database: Database): Promise<void> {

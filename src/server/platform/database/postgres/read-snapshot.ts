@@ -1,6 +1,6 @@
 /**
- * A read snapshot of the PostgreSQL store, implemented as a REPEATABLE READ transaction (PostgreSQL manual,
- * section 13.2.2).
+ * A read snapshot (a consistent view) of the PostgreSQL database, implemented as a REPEATABLE READ
+ * transaction (PostgreSQL manual, section 13.2.2).
  */
 import { checkPosition, checkTable } from '../check.ts';
 import type { LedgerEntry, ReadSnapshot, Row } from '../contract.ts';
@@ -23,13 +23,16 @@ const CHANGED = `
 /** A read snapshot whose `query` can read other SQL tables in the same transaction. */
 export interface PostgresReadSnapshot extends ReadSnapshot, Queryable {}
 
-/** Turns a transaction into a read snapshot. `head` MUST have been read in that transaction. */
+/**
+ * Turns a transaction into a read snapshot. `head` is the row that records the latest commit, and MUST have
+ * been read in that transaction.
+ */
 export async function openReadSnapshot(
   { query, rollback }: Transaction,
   head: { readonly position: string; readonly pruned: string; readonly schema: number },
 ): Promise<PostgresReadSnapshot> {
-  // The snapshot keeps PostgreSQL from removing dead rows, so it must end soon after a node's machine has
-  // vanished.
+  // Enable TCP keep-alives. The snapshot keeps PostgreSQL from removing dead rows, so it must end soon after
+  // a node's machine has vanished.
   await query(KEEP_ALIVE);
   const cursors = new Set<string>();
   async function nextPage(cursor: string, sql: string, ...values: string[]): Promise<readonly Row[]> {

@@ -1,6 +1,6 @@
 /**
- * Measures the space in PostgreSQL. No SQL function reports free space. It is therefore estimated from the
- * size that the operator has declared, or read with `df` if the database's role may run programs on its
+ * Measures the free space in PostgreSQL. No SQL function reports free space. It is therefore estimated from
+ * the size that the operator has declared, or read with `df` if the database's role may run programs on its
  * machine.
  */
 
@@ -14,8 +14,8 @@ const UNKNOWN: FreeSpace = { bytes: Infinity, files: Infinity, total: Infinity }
 const USED = 'SELECT pg_database_size(current_database())::float8 AS used';
 const DISK = 'SELECT * FROM lockholm.measure_disk()';
 /**
- * PostgreSQL knows the unused part of a table only by reading it. Whatever exceeds twice the rows' size
- * counts as unused.
+ * Estimates the reusable space, because an exact figure would need a read of the whole table. Whatever
+ * exceeds twice the rows' size counts as unused.
  */
 const REUSABLE = `SELECT greatest(0, pg_table_size('lockholm.stored_row') - 2 * coalesce(sum(row_bytes), 0)) AS bytes
   FROM lockholm.ledger`;
@@ -30,15 +30,15 @@ export class DatabaseSpace {
   #declared = UNKNOWN;
   #reusable = 0;
 
-  /** `capacity` returns bytes, or 0 if they are not known. */
+  /** `capacity` returns the database's declared size in bytes, or 0 if no size is declared. */
   constructor(database: Queryable, capacity: () => number) {
     this.#database = database;
     this.#capacity = capacity;
   }
 
   /**
-   * The result of the last measurement. It is the same object until the next one. The numbers are infinite if
-   * the space is not known.
+   * The result of the last measurement. It is the same object until the next measurement. The numbers are
+   * infinite if the space is not known.
    */
   get free(): FreeSpace {
     const total = this.#capacity();
@@ -48,7 +48,7 @@ export class DatabaseSpace {
     return this.#declared;
   }
 
-  /** An estimate of the bytes that deleted rows have left for new ones. */
+  /** An estimate of the bytes that deleted rows have left for new rows. */
   get reusable(): number {
     return this.#reusable;
   }
@@ -58,8 +58,8 @@ export class DatabaseSpace {
   }
 
   /**
-   * Measures now. After a failure it keeps the last measurement and does not reject, because `CatchUp`
-   * reports outages.
+   * Measures now. After a failure it keeps the last measurement and does not reject, because outages are
+   * reported elsewhere (../catch-up.ts).
    */
   async measure(): Promise<void> {
     const first = async <T extends object>(sql: string) =>

@@ -1,6 +1,6 @@
 /**
- * The PostgreSQL implementation of `Store`, which the nodes of a high-availability cluster share. Format:
- * docs/internals/formats/store-postgres.md.
+ * The PostgreSQL implementation of `Store`, the low-level database interface, which the nodes of a
+ * high-availability cluster share. Format: docs/internals/formats/store-postgres.md.
  */
 
 import { randomUUID } from '../../../../base/crypto/random.ts';
@@ -29,6 +29,10 @@ import { type CommitMark, Gate, readGateHead } from './gate.ts';
 import { ensureSchema, readSchema } from './migrate.ts';
 import { openReadSnapshot, type PostgresReadSnapshot } from './read-snapshot.ts';
 
+/**
+ * The row that records the latest commit, the position up to which the change feed is pruned, and the schema
+ * version.
+ */
 interface Head extends CommitMark {
   readonly pruned: string;
   readonly schema: number;
@@ -50,7 +54,7 @@ const COMMIT = prepare(
   `SELECT * FROM lockholm.commit_group($1, $2, $3, $4, $5, $6) WHERE lockholm.require_opening($7)
      AND ($8::bigint IS NULL OR (SELECT pruned <= $8 FROM lockholm.head WHERE only_row FOR UPDATE))`,
 );
-/** This bounds the size of an answer. */
+/** The most rows that one statement reads, which bounds the size of its reply. */
 const READS_AT_ONCE = 64;
 
 export interface PostgresOptions {
@@ -88,10 +92,14 @@ export async function openPostgresStore(
 
 /** One node's connection to the shared store. Create it with `openPostgresStore`. */
 export class PostgresStore implements Store {
-  /** The pool, for the tables that are not rows. Closing the store closes it. */
+  /**
+   * The connection pool, for the SQL tables outside the `Store` interface, such as the audit log's. Closing
+   * the store closes it.
+   */
   readonly database: Database;
   /** Resolves if the database has another schema. The node must then stop. */
   readonly failed: Promise<StoreError>;
+  /** Tracks the last commit that this node has seen, to detect commits that a failover has lost. */
   readonly gate: Gate;
   readonly #schema = newestSchema();
   readonly #keepChanges: number;
@@ -108,7 +116,7 @@ export class PostgresStore implements Store {
     this.#keepChanges = keepChanges;
   }
 
-  /** The reads of one turn of the event loop share a statement. */
+  /** Reads one row. The reads of one turn of the event loop share a statement. */
   async get(table: TableName, id: string): Promise<Row | undefined> {
     checkTable(table);
     checkId(id);
@@ -191,7 +199,7 @@ export class PostgresStore implements Store {
 
   readSnapshot(): Promise<PostgresReadSnapshot> {
     return this.#commits.between(async () => {
-      // A statement that fails ends its transaction.
+      // No cleanup is needed here, because a statement that fails ends its transaction.
       const transaction = await this.database.begin('REPEATABLE READ READ ONLY');
       const head = only(await transaction.query<Head>(HEAD.text, this.#expectedHead()));
       return openReadSnapshot(transaction, this.gate.see(head));
@@ -256,9 +264,10 @@ export class PostgresStore implements Store {
 
   /**
    * Commits a group of changes at most once. If the reply is lost, the pool resends the statement, and the
-   * database recognizes the group by its random mark. Other nodes can prune that mark while this one is
+   * database recognizes the group by its random mark. Other nodes can prune that mark while this node is
    * disconnected. A retry would then apply the group twice, or report a conflict with itself. So a retry does
-   * nothing if the feed has been pruned beyond the position of the first attempt.
+   * nothing if the change feed, and with it the marks, has been pruned beyond the position of the first
+   * attempt.
    */
   async #commitGroup(changes: string): Promise<readonly Outcome[]> {
     const mark = randomUUID();

@@ -1,5 +1,6 @@
 /**
- * Reads the rows that have changed since a position of the change feed, for an incremental backup.
+ * Reads the rows that have changed since a given commit, for an incremental backup. The *change feed* is the
+ * table that lists each commit's rows, with version 0 for a deletion. A commit's number is its *position*.
  *
  * A row counts as deleted only if the feed says so. A damaged index can hide a row that was just written, and
  * the backup would otherwise record a deletion. Such rows are searched for in the table itself.
@@ -11,20 +12,28 @@ import { diagnose } from './failures.ts';
 import { Reads } from './reads.ts';
 
 /**
- * SQLite takes `version` from the entry that has the maximum (sqlite.org/lang_select.html#bareagg). That is
- * an entry of the row's last commit. If the commit announced an existing row, its real version wins over 0.
+ * Selects each changed row's last version. SQLite takes `version` from the entry that has the maximum
+ * (sqlite.org/lang_select.html#bareagg). That is an entry of the row's last commit. If that commit lists an
+ * existing row both with its real version and with 0 (which only evicts it from caches), the real version
+ * wins.
  */
 const LAST_CHANGES = `
   SELECT tbl AS "table", id, CAST(version AS REAL) AS version, max(position + 0.5 * (version > 0))
   FROM change WHERE position > ? GROUP BY tbl, id`;
-/** New rows have the highest rowids, so this scan usually ends early. */
+/**
+ * Searches for rows without using the index. New rows have the highest rowids, so this scan usually ends
+ * early.
+ */
 const WITHOUT_INDEX = `
   SELECT tbl AS "table", id, CAST(version AS REAL) AS version, content, mac FROM row NOT INDEXED
   WHERE tbl || ' ' || id IN (SELECT value FROM json_each(?)) ORDER BY rowid DESC`;
 
 const EMPTY = { content: new Uint8Array(), mac: new Uint8Array() };
 
-/** Yields the rows as `ReadSnapshot.next` describes them. `db` MUST be in a transaction. */
+/**
+ * Yields the changed rows. A deleted row has version 0, and an unreadable row has no content and no MAC. `db`
+ * MUST be in a transaction.
+ */
 export function* readChangedRows(db: DatabaseSync, since: string): Generator<Row> {
   const reads = new Reads(db);
   const hidden = new Map<string, Row>();
@@ -45,7 +54,10 @@ export function* readChangedRows(db: DatabaseSync, since: string): Generator<Row
   yield* hidden.values();
 }
 
-/** One damaged page must not keep all other changes out of the backup. */
+/**
+ * Returns undefined if `read` hits corruption, because one damaged page must not keep all other changes out
+ * of the backup.
+ */
 function unlessCorrupt<T>(read: () => T): T | undefined {
   try {
     return read();

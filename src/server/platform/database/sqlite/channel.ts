@@ -23,7 +23,7 @@ export class Channel {
   readonly #failing = Promise.withResolvers<StoreError>();
   #queue: Request[] = [];
   #ended: StoreError | undefined;
-  /** Resolves when the worker has opened the store. */
+  /** Resolves when the worker has opened the database. */
   readonly opened = this.#opening.promise;
   /** Resolves if the worker has had a fatal error, or has ended before `end` was called. */
   readonly failed = this.#failing.promise;

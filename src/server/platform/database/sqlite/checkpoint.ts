@@ -6,8 +6,8 @@
  * it cannot copy pages that are newer than an open read snapshot, and the backup of a large store keeps its
  * snapshot open for minutes. The first commit afterwards would copy all the writes of that time, and the next
  * would truncate the file. Each takes seconds per gigabyte, on the thread that every request waits for. So
- * the store turns both off, copies on a separate thread and connection, and then truncates the file in steps
- * (sqlite.org/wal.html, sections 3.2 and 6).
+ * this file turns off the automatic copy and truncation, copies on a separate thread and connection, and then
+ * truncates the file in steps (sqlite.org/wal.html, sections 3.2 and 6).
  */
 import { once } from 'node:events';
 import { realpathSync, statSync } from 'node:fs';
@@ -17,9 +17,12 @@ import { programFile } from '../../../../base/program-file.ts';
 import { BUSY_MS, WAL_LIMIT_BYTES } from './database.ts';
 import { schemaOf } from './migrate.ts';
 
-/** SQLite's default. */
+/** SQLite's default for the number of new pages that triggers a checkpoint. */
 const AUTOMATIC_PAGES = 1000;
-/** A commit copies this many pages in about the time that starting a thread takes. */
+/**
+ * Above this many pending pages, the copy runs on another thread. A commit copies this many pages in about
+ * the time that starting a thread takes.
+ */
 export const LONG_PAGES = 4000;
 const TRUNCATED_AT_ONCE = 16 * 1024 * 1024;
 

@@ -17,7 +17,10 @@ import { hasWal, rewriteWal, truncateWal } from './wal-recovery.ts';
 
 /** How long a statement waits for the lock of another process. */
 export const BUSY_MS = 5000;
-/** A commit truncates a longer WAL, once the database has all its pages. */
+/**
+ * The size limit of the write-ahead log (WAL). A commit truncates a longer WAL, once the database has all its
+ * pages.
+ */
 export const WAL_LIMIT_BYTES = 64 * 1024 * 1024;
 
 const settings = [
@@ -39,7 +42,7 @@ const settings = [
 
 /**
  * Checks the schema, and whether the file needs a rebuild. Uses a read-only connection, because closing a
- * writable one would checkpoint the WAL into a rejected database.
+ * writable connection would checkpoint the WAL into a rejected database.
  */
 function checkReadOnly(path: string): { readonly isRebuildDue: boolean } {
   using db = new DatabaseSync(path, { timeout: BUSY_MS, readOnly: true });
@@ -52,9 +55,9 @@ function checkReadOnly(path: string): { readonly isRebuildDue: boolean } {
 
 /**
  * Switches a new, rebuilt or restored database to WAL mode, without a rollback journal on disk. In its
- * default mode, SQLite would write one for the switch. After a crash, only a writer could roll that back, so
- * `checkReadOnly` would fail at every start. The switch changes only the file's header, which is safe without
- * a journal.
+ * default mode, SQLite would write a rollback journal for the switch. After a crash, only a writer could roll
+ * that back, so `checkReadOnly` would fail at every start. The switch changes only the file's header, which
+ * is safe without a journal.
  */
 function useWal(db: DatabaseSync): void {
   if (db.prepare('PRAGMA journal_mode').get()?.journal_mode === 'wal') return;

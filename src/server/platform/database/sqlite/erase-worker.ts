@@ -21,7 +21,7 @@ function vacuum(path: string): ErasureOutcome {
   // setting.
   db.exec('PRAGMA cache_size = -2048');
   // SQLite copies the live rows to a temporary database, which spills into an unnamed file once it outgrows
-  // the cache. That file must be on the store's disk, because no other disk is meant to hold these rows.
+  // the cache. That file must be on the database's disk, because no other disk is meant to hold these rows.
   const folder = dirname(resolve(path)).replaceAll("'", "''");
   db.exec(`PRAGMA temp_store_directory = '${folder}'; PRAGMA temp_store = FILE; VACUUM`);
   return { isBlocked: db.prepare('PRAGMA wal_checkpoint(TRUNCATE)').get()?.busy !== 0 };

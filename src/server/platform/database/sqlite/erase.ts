@@ -1,12 +1,12 @@
 /**
- * Makes all deleted rows unrecoverable from the store's files, including those without padding (padding.ts).
- * A vacuum rewrites every page, and the truncating checkpoint takes the old ones out of the write-ahead log
- * (WAL). `VACUUM INTO` would need half the space, but a command that is reading the store would pair the old
- * file with the new WAL.
+ * Makes all deleted rows unrecoverable from the SQLite database's files. The quick erasure (padding.ts)
+ * covers only the rows that hold secrets. A vacuum rewrites every page, and the truncating checkpoint takes
+ * the old pages out of the write-ahead log (WAL). `VACUUM INTO` would need half the space, but a CLI command
+ * that is reading the store would pair the old file with the new WAL.
  *
- * That takes time in proportion to the store, so only an operator can ask for it. It runs on a thread and a
- * connection of its own, while the store's worker keeps answering reads. Commits wait, and the disk needs
- * space for two copies of the store.
+ * A vacuum takes time in proportion to the database's size, so only an operator can ask for it. It runs on a
+ * thread and a connection of its own, while the store's worker keeps answering reads. Commits wait, and the
+ * disk needs space for two copies of the store.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';

@@ -1,11 +1,12 @@
-/** Maps SQLite's result codes (sqlite.org/rescode.html) to store errors. */
+/** Maps SQLite's result codes (sqlite.org/rescode.html) to `StoreError`s. */
 
 import { messageOf } from '../../../../base/errors.ts';
 import { StoreError, type StoreErrorCode } from '../contract.ts';
 
 /**
- * After a fatal failure nothing more is read or written until the store is opened again. Corruption and
- * failed reads are not fatal: reopening would not repair them, and the other pages are still usable.
+ * An error, and whether it is fatal. After a fatal failure nothing more is read or written until the store is
+ * opened again. Corruption and failed reads are not fatal: reopening would not repair them, and the other
+ * pages are still usable.
  */
 export interface Diagnosis {
   readonly error: StoreError;
@@ -31,6 +32,10 @@ const corrupt: Rule = {
   advice:
     'the store file is damaged. Keep a copy of the folder, and restore the last backup with lockholm backup restore',
 };
+/**
+ * The rules by result code: 5 is BUSY, 8 READONLY, 10 IOERR, 11 CORRUPT, 14 CANTOPEN, 19 CONSTRAINT and 26
+ * NOTADB. The low byte of an extended code is its primary code.
+ */
 const rules: ReadonlyMap<number, Rule> = new Map([
   [
     5,

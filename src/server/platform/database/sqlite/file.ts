@@ -1,4 +1,4 @@
-/** Checks the store's file before SQLite opens it: its owner, its mode, and that no part is missing. */
+/** Checks the database's file before SQLite opens it: its owner, its mode, and that no part is missing. */
 import { accessSync, closeSync, constants, fsyncSync, openSync, type Stats, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { StoreError } from '../contract.ts';
@@ -33,7 +33,8 @@ function create(path: string): void {
 }
 
 /**
- * Checks the file, or creates it. A WAL without its database is refused, because SQLite would delete the WAL.
+ * Checks the file, or creates it. A write-ahead log (WAL) without its database is refused, because SQLite
+ * would delete the WAL.
  */
 export function prepareFile(path: string): void {
   const file = stat(path);

@@ -11,7 +11,9 @@ import { Reads } from './reads.ts';
 /** Reads rows without checking their MACs, so they may be used for advice only. */
 type UnverifiedRows = Pick<Rows, 'get' | 'scan'> & Disposable;
 
-/** Opens the rows of a store. Set `isLive` if a server may be using the store, or may have crashed. */
+/**
+ * Opens a database for reading rows. Set `isLive` if a server may be using the database, or may have crashed.
+ */
 export function openUnverifiedRows(path: string, isLive = false): UnverifiedRows {
   const db = openReadOnly(path, isLive);
   const reads = new Reads(db);
@@ -26,7 +28,10 @@ export function openUnverifiedRows(path: string, isLive = false): UnverifiedRows
   };
 }
 
-/** Returns the batches of commits that wait for numbering. A server may be using the store. */
+/**
+ * Returns the batches of audit events that were stored with commits, and have not been moved into the audit
+ * log yet. A server may be using the database.
+ */
 export function readUnverifiedBatches(path: string) {
   using db = openReadOnly(path, true);
   const reads = new Reads(db);
@@ -34,9 +39,9 @@ export function readUnverifiedBatches(path: string) {
 }
 
 /**
- * Opens the database without creating or changing any file. If there is no WAL, it opens the file as
- * `immutable`, because SQLite would otherwise create one (sqlite.org/uri.html). If there is a WAL,
- * `readonly_shm` keeps SQLite from rebuilding the WAL's index on the disk.
+ * Opens the database without creating or changing any file. If there is no write-ahead log (WAL), it opens
+ * the file as `immutable`, because SQLite would otherwise create a WAL (sqlite.org/uri.html). If there is a
+ * WAL, `readonly_shm` keeps SQLite from rebuilding the WAL's index on the disk.
  */
 export function openReadOnly(path: string, isLive: boolean): DatabaseSync {
   const location = pathToFileURL(path);

@@ -12,7 +12,8 @@ import type { Failure } from './messages.ts';
 function check(path: string): Failure | undefined {
   try {
     using db = new DatabaseSync(path, { readOnly: true, timeout: BUSY_MS });
-    // The check looks up every row in the index, in an order that is usually random.
+    // Use a large cache, because the check looks up every row in the index, in an order that is usually
+    // random.
     db.exec('PRAGMA cache_size = -32768; PRAGMA cell_size_check = ON; PRAGMA trusted_schema = OFF');
     const result = String(db.prepare('PRAGMA integrity_check(1)').get()?.integrity_check);
     if (result === 'ok') return undefined;

@@ -35,7 +35,7 @@ export class Integrity {
     if (existsSync(this.#marker)) this.#damage = printable(readFileSync(this.#marker, 'utf8'));
   }
 
-  /** See `Store.damage`. */
+  /** The cause of the known corruption, or undefined if no corruption is known. */
   get damage(): string | undefined {
     return this.#damage;
   }
@@ -46,7 +46,9 @@ export class Integrity {
     if (this.#damage === undefined) void this.#setDamage(printable(cause));
   }
 
-  /** See `Store.verify`. Calls MUST NOT overlap. */
+  /**
+   * Checks the whole database. Rejects with StoreError `corrupt` if it is damaged. Calls MUST NOT overlap.
+   */
   async check(): Promise<void> {
     const reports = this.#reports;
     const failure = await checkOnThread(this.#path);
@@ -54,7 +56,8 @@ export class Integrity {
       await this.#setDamage(printable(`${this.#path} failed its integrity check: ${failure.message}`));
     else if (failure !== undefined)
       throw new StoreError('unavailable', `${this.#path} could not be checked: ${failure.message}`);
-    // Corruption that was reported during the check may be in a page that the check had already read.
+    // Clear the damage only if no corruption was reported during the check. Such corruption may be in a page
+    // that the check had already read.
     else if (reports === this.#reports && this.#damage !== undefined) await this.#setDamage(undefined);
     if (this.#damage !== undefined) throw new StoreError('corrupt', this.#damage);
   }

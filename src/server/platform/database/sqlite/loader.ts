@@ -1,6 +1,6 @@
 /**
- * Two SQLite databases that a restore uses: the new store that it fills, and a temporary map. Neither is
- * crash-safe, because a failed restore starts over.
+ * Opens the two SQLite databases that a restore uses: the server's new database, and a temporary map. Neither
+ * is crash-safe, because a failed restore starts over.
  */
 
 import { chmodSync, renameSync, rmSync } from 'node:fs';
@@ -25,11 +25,11 @@ export function openStoreLoader(path: string) {
       if (version === 0) remove.run(table, id);
       else put.run(table, id, version, mac, paddingOf(table), content);
     },
-    /** Commits. The change feed begins at `position`. */
+    /** Commits the rows. The numbering of commits continues at `position`. */
     finish(position: string): void {
       db.prepare("UPDATE meta SET value = ? WHERE name IN ('position', 'pruned')").run(BigInt(position));
-      // The vacuum erases rows that were loaded and then deleted. In memory it would need the size of the
-      // store.
+      // The vacuum erases rows that were loaded and then deleted. It writes to a new file, because an
+      // in-memory vacuum would need as much memory as the database's size.
       db.exec('COMMIT');
       db.prepare('VACUUM INTO ?').run(`${path}.new`);
       db.close();

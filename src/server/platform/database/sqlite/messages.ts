@@ -18,6 +18,7 @@ import type {
 } from '../contract.ts';
 import type { StoredTally } from '../tally-contract.ts';
 
+/** A page of the batches of audit events that were stored with commits. */
 export interface BatchPage {
   readonly batches: readonly Required<LogBatch>[];
   /** The first id that did not fit in the page. */
@@ -30,10 +31,17 @@ export interface CountPage {
   readonly last?: string;
 }
 
+/**
+ * A newly opened read snapshot (a consistent view of the database). Later requests identify it by the number
+ * `readSnapshot`.
+ */
 export interface OpenedReadSnapshot extends ReadSnapshotFacts, Pick<BatchPage, 'batches'> {
   readonly readSnapshot: number;
 }
 
+/**
+ * The arguments and the result of each request. Most requests implement the `Store` method of the same name.
+ */
 export interface Operations {
   get: { args: { table: TableName; id: string }; result: Row | undefined };
   getTogether: { args: { refs: readonly RowRef[] }; result: readonly Row[] };
@@ -68,7 +76,7 @@ export type RequestOf<Name extends OperationName> = Extract<Request, { op: Name 
 export interface Failure {
   readonly code: StoreErrorCode;
   readonly message: string;
-  /** Set if the store fails every further request. */
+  /** Set if every further request will fail too. */
   readonly isFatal?: true;
 }
 
@@ -79,13 +87,13 @@ export type Reply =
 /** The `seq` of the worker's first message, which reports whether the store could be opened. */
 export const OPENED = 0;
 
-/** Reports the progress of a rebuild (rebuild.ts), before the store is open. */
+/** Reports the progress of copying the database into a new file (rebuild.ts), before the database is open. */
 export interface RebuildMessage {
   readonly percent: number;
 }
 
 export interface WorkerOptions {
   readonly path: string;
-  /** The number of commits that the change feed retains. */
+  /** The number of commits that the change feed (the list of changed rows) retains. */
   readonly keepChanges: number;
 }

@@ -10,12 +10,17 @@ import { oldDataError } from '../old-data.ts';
 import { StoreError } from '../store-errors.ts';
 
 const folder = join(programFolder, 'server/platform/database/sqlite/migrations');
-/** "LkHm": sqlite.org/fileformat2.html, section 1.2.17. */
+/**
+ * The application id that marks the file as Lockholm's, "LkHm" in ASCII: sqlite.org/fileformat2.html, section
+ * 1.2.17.
+ */
 const APPLICATION_ID = 0x4c6b486d;
-/** The schema of the previous release, which the first file creates. An older database is refused. */
+/**
+ * The schema of the previous release, which the first migration file creates. An older database is refused.
+ */
 export const OLDEST_SCHEMA = 15;
 
-/** A new database has the number 0. */
+/** Whether a schema is too old to migrate. The number 0 means a new database. */
 export const isEarlierSchema = (schema: number): boolean => schema > 0 && schema < OLDEST_SCHEMA;
 
 interface Migration {
@@ -32,7 +37,7 @@ function migrations(): readonly Migration[] {
   });
 }
 
-/** Returns the number of the schema that this release writes, in either store. */
+/** Returns the number of the schema that this release writes, for both SQLite and PostgreSQL. */
 export const newestSchema = (): number => OLDEST_SCHEMA - 1 + migrations().length;
 
 export const pragma = (db: DatabaseSync, name: string): number =>

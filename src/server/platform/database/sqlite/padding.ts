@@ -1,5 +1,6 @@
 /**
- * Pads the rows that contain secrets, so that deleting such a row reliably overwrites its secret on disk.
+ * Pads the SQLite rows that contain secrets, so that deleting such a row reliably overwrites its secret on
+ * disk.
  *
  * `secure_delete` zeroes a deleted row. But when SQLite rebalances a B-tree, it moves rows between pages and
  * can leave a copy behind, which no later deletion finds. It moves only the beginning of a row, which is in
@@ -13,7 +14,7 @@
 import type { TableName } from '../contract.ts';
 import { PADDED_TABLES } from './padded-tables.ts';
 
-/** In bytes. The padding is long enough only for pages of this size. */
+/** SQLite's page size, in bytes. The padding is long enough only for pages of this size. */
 export const PAGE_SIZE = 4096;
 
 /** The most bytes of one row that a table's leaf page can hold: sqlite.org/fileformat2.html, section 1.6. */

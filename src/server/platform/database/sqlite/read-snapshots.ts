@@ -1,6 +1,6 @@
 /**
- * Read snapshots of the SQLite store. Each is a read transaction on its own connection, which keeps seeing
- * the state at its start (sqlite.org/wal.html, section 2.2).
+ * Read snapshots (consistent views) of the SQLite database. Each snapshot is a read transaction on its own
+ * connection, which keeps seeing the state at its start (sqlite.org/wal.html, section 2.2).
  */
 
 import { DatabaseSync } from 'node:sqlite';
@@ -27,7 +27,7 @@ interface OpenReadSnapshot {
   readonly closed: PromiseWithResolvers<void>;
 }
 
-/** The open read snapshots of the store's worker, by number. Their rows are read in pages. */
+/** The open read snapshots of the SQLite worker thread, by number. Their rows are read in pages. */
 export class ReadSnapshots {
   readonly #path: string;
   readonly #open = new Map<number, OpenReadSnapshot>();
@@ -76,7 +76,7 @@ export class ReadSnapshots {
     for (let bytes = 0; page.length < PAGE_ROWS && bytes < PAGE_BYTES; ) {
       const { done, value } = cursor.next();
       if (done) {
-        // SQLite would restart a finished statement.
+        // Replace the cursor with an empty one, because SQLite would restart a finished statement.
         cursors.set(query, [].values());
         break;
       }

@@ -1,4 +1,7 @@
-/** The read-only queries of the SQLite store. */
+/**
+ * The read-only queries of the SQLite database. Besides rows, they read the *change feed* (each commit's
+ * changed rows, by the commit's *position*), and the *batches* of audit events that were stored with commits.
+ */
 
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { ChangeEntry, LogBatch, Row, RowRange, ScanOptions, TableName } from '../contract.ts';
@@ -6,13 +9,19 @@ import { prefixEnd } from '../prefix.ts';
 import { StoreError } from '../store-errors.ts';
 import type { BatchPage, CountPage } from './messages.ts';
 
-/** Greater than every text: SQLite sorts blobs after texts (sqlite.org/datatype3.html, section 4.1). */
+/**
+ * The upper bound of a scan without an end. It is greater than every text: SQLite sorts blobs after texts
+ * (sqlite.org/datatype3.html, section 4.1).
+ */
 const NO_END = Uint8Array.of(0);
 
 /** Counting reads the id of every row, so other requests get a turn after this many. */
 const COUNTED_AT_ONCE = 1000;
 
-/** A damaged version can be too large for a safe integer, which the driver would refuse to return. */
+/**
+ * Selects rows. The version is cast, because a damaged version can be too large for a safe integer, which the
+ * driver would refuse to return.
+ */
 const ROWS = 'SELECT id, CAST(version AS REAL) AS version, content, mac FROM row';
 
 type RowColumns = { id: string; version: number; content: Uint8Array; mac: Uint8Array };
@@ -29,7 +38,10 @@ export class Reads {
   #batchIds: StatementSync | undefined;
   #batch: StatementSync | undefined;
 
-  /** These queries work on every schema version. Those for batches do not, and are prepared on first use. */
+  /**
+   * These queries work on every schema version. The queries for batches do not, and are prepared on first
+   * use.
+   */
   constructor(db: DatabaseSync) {
     this.#db = db;
     this.#get = db.prepare(`${ROWS} WHERE tbl = ? AND id = ?`);

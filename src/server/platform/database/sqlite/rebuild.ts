@@ -1,10 +1,10 @@
 /**
- * Copies a database into a new file, if its layout is not the one on which erasures rely (padding.ts). That
- * happens after a tool has changed `page_size` or `auto_vacuum`.
+ * Copies a database into a new file, if its layout is not the layout that the erasure of deleted secrets
+ * relies on (padding.ts). That happens after a tool has changed `page_size` or `auto_vacuum`.
  *
  * The copy replaces the old file only when it is complete, migrated and on disk. Until then the old file
  * keeps its rows and its schema, so after a crash or a full disk the next start begins again. The copy has
- * only live rows, which also erases whatever the old file kept of deleted ones.
+ * only live rows, which also erases whatever the old file kept of deleted rows.
  */
 import {
   closeSync,
@@ -50,9 +50,9 @@ export function requireSpaceForRebuild(db: DatabaseSync, path: string): void {
   const used = (pragma(db, 'page_count') - pragma(db, 'freelist_count')) * pragma(db, 'page_size');
   const count = db.prepare('SELECT count(*) AS n FROM row WHERE tbl = ?');
   const padded = [...PADDED_TABLES].reduce((sum, table) => sum + Number(count.get(table)?.n), 0);
-  // The quarter is for the index, which repeats each id.
+  // The extra quarter is for the index, which repeats each id.
   const needed = 1.25 * used + padded * (PADDING_BYTES + 512) + SPARE_BYTES;
-  // A start removes an unfinished copy first.
+  // Count an unfinished copy as free space, because startup removes it first.
   const free = freeSpace(path).bytes + (statSync(copyPathOf(path), { throwIfNoEntry: false })?.size ?? 0);
   if (free >= needed) return;
   throw new StoreError(
@@ -71,9 +71,9 @@ export function rebuild(path: string, report: RebuildProgress): void {
   const [original, copy] = [realpathSync(path), copyPathOf(path)];
   report(0);
   {
-    // This merges the WAL and removes it, which is refused while any other connection is open. Such a
-    // connection would later pair the old file with the WAL of the new one. MEMORY leaves no rollback journal
-    // behind after a crash: see `useWal` in database.ts.
+    // This merges the write-ahead log (WAL) and removes it, which is refused while any other connection is
+    // open. Such a connection would later pair the old file with the WAL of the new file. MEMORY leaves no
+    // rollback journal behind after a crash: see `useWal` in database.ts.
     using db = new DatabaseSync(original);
     db.exec('PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA journal_mode = MEMORY');
   }
@@ -92,7 +92,7 @@ export function rebuild(path: string, report: RebuildProgress): void {
 
 function writeCopy(original: string, copy: string, report: RebuildProgress): void {
   using db = new DatabaseSync(copy);
-  // A copy that fails is discarded, so it needs no journal on disk.
+  // A copy that fails is discarded, so it needs no rollback journal on disk.
   db.exec(`
     PRAGMA page_size = ${PAGE_SIZE}; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = FULL; PRAGMA fullfsync = ON;
     PRAGMA secure_delete = ON; PRAGMA temp_store = MEMORY; PRAGMA cell_size_check = ON; PRAGMA trusted_schema = OFF`);

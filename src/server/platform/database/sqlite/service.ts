@@ -24,15 +24,19 @@ import { hasWal, rewriteWal } from './wal-recovery.ts';
 import { Writeback } from './writeback.ts';
 import { type Write, Writes } from './writes.ts';
 
-/** The maximum number of writes in one transaction, which bounds the latency of the first. */
+/** The maximum number of writes in one transaction, which bounds the latency of the first write. */
 const GROUP = 512;
 
-/** Emptying the WAL pauses this long between two steps, in which the thread serves other requests. */
+/**
+ * Emptying the write-ahead log (WAL) pauses this long between two steps, in which the thread serves other
+ * requests.
+ */
 const STEP_PAUSE_MS = 50;
 /** Emptying the WAL fails after another process has blocked this many steps. */
 const MAX_BLOCKED_STEPS = 60;
 
 type LongRequest = RequestOf<'erase' | 'eraseAll' | 'close'>;
+/** A request that only reads, and is answered at once. */
 type Question = Exclude<Request, Write | LongRequest>;
 const isLong = (request: Request): request is LongRequest =>
   request.op === 'erase' || request.op === 'eraseAll' || request.op === 'close';
@@ -166,7 +170,8 @@ export class Service {
   }
 
   #close(): void {
-    // Closing checkpoints the WAL, whose last frames may not be on the disk.
+    // After a failure, make the WAL durable first. Closing checkpoints the WAL, whose last frames may not be
+    // on the disk.
     if (this.#failure && hasWal(this.#path)) rewriteWal(this.#path);
     this.#db.close();
     this.#writeback.close();

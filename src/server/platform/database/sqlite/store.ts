@@ -1,4 +1,7 @@
-/** The SQLite implementation of `Store`, for a single server. Format: docs/internals/formats/store.md. */
+/**
+ * The SQLite implementation of `Store`, the low-level database interface, for a single server. Format:
+ * docs/internals/formats/store.md.
+ */
 
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../../base/program-file.ts';
@@ -20,15 +23,15 @@ import type { BatchPage, CountPage, WorkerOptions } from './messages.ts';
 import type { RebuildProgress } from './rebuild.ts';
 
 export interface SqliteOptions {
-  /** The number of commits that the change feed retains. */
+  /** The number of commits that the change feed (the list of changed rows) retains. */
   readonly keepChanges?: number;
   /** Called while the database is copied into the layout of this version, which can take minutes. */
   readonly onRebuild?: RebuildProgress;
 }
 
 /**
- * Opens or creates the store at `path`. Rejects with StoreError `corrupt`, `newer-schema`, `full` or, where
- * the file's owner or permissions are wrong, `unavailable`; then no row was changed.
+ * Opens or creates the store at `path`. Rejects with StoreError `corrupt`, `newer-schema` or `full`, or with
+ * `unavailable` if the file's owner or permissions are wrong. A failed call changes no row.
  */
 export async function openSqliteStore(path: string, options: SqliteOptions = {}): Promise<SqliteStore> {
   const workerData: WorkerOptions = { path, keepChanges: options.keepChanges ?? KEEP_CHANGES };
@@ -136,7 +139,7 @@ export class SqliteStore implements Store {
     return this.#channel.call('position', {});
   }
 
-  /** Returns the ids of the batches that commits have inserted, in order. */
+  /** Returns the ids of the batches of audit events that commits have inserted, in order. */
   batchIds() {
     return this.#channel.call('batchIds', {});
   }
@@ -146,7 +149,7 @@ export class SqliteStore implements Store {
     return ids.length === 0 ? { batches: [] } : this.#channel.call('batches', { ids, bytes });
   }
 
-  /** Deletes batches. Their events MUST already be in the journal. */
+  /** Deletes batches. Their events MUST already be in the audit log. */
   dropBatches(ids: readonly bigint[]) {
     return this.#channel.call('dropBatches', { ids });
   }
@@ -172,8 +175,8 @@ export class SqliteStore implements Store {
   }
 
   /**
-   * See `Store.verify`. It holds a read snapshot so that erasures wait for the check, whose reads would
-   * otherwise make them fail.
+   * Checks the database's integrity. It holds a read snapshot, so that erasures of deleted rows wait for the
+   * check. The check's reads would otherwise make an erasure fail.
    */
   readonly verify = coalesceRuns(async () => {
     if (this.#closing) throw new StoreError('unavailable', 'the store is closed');
@@ -191,7 +194,8 @@ export class SqliteStore implements Store {
 
   /**
    * Closes the store. It first waits for a running integrity check, which cannot be interrupted. The check's
-   * connection would keep SQLite from copying the WAL into the database, and from deleting the WAL.
+   * connection would keep SQLite from copying the write-ahead log (WAL) into the database, and from deleting
+   * the WAL.
    */
   close(): Promise<void> {
     const close = () =>

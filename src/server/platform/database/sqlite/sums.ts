@@ -5,7 +5,7 @@ import type { StoredTally } from '../tally-contract.ts';
 
 /**
  * Reads the ledger (usage by account) and the tallies (row counts by bucket) from SQLite. Unlike the queries
- * in `Reads`, these need the newest schema.
+ * in reads.ts, these queries need the newest schema.
  */
 export class Sums {
   readonly #usage;

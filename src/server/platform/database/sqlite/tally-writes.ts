@@ -1,6 +1,10 @@
 /**
- * Updates the tallies (named counts of the rows in each S3 bucket) in SQLite. `COMPLETE` in
- * ../tally-contract.ts defines when a tally is dropped.
+ * Updates the tallies (named counts of the rows in each S3 bucket) in SQLite. A tally that reaches zero is
+ * deleted, but only while the bucket's `COMPLETE` tally shows that all its rows are counted, or if all its
+ * tallies are zero (../tally-contract.ts).
+ *
+ * Each tally also has a `peak`, the highest value of the rows that it counts. `peak_check` is its complement,
+ * which reveals damage.
  */
 
 import type { DatabaseSync } from 'node:sqlite';

@@ -6,8 +6,8 @@
  * and appends its own commits. No later sync writes the clean pages. After a power failure, SQLite's recovery
  * would stop at that gap, and discard every acknowledged commit behind it.
  *
- * So a start that finds a WAL copies it into the database, and truncates it. Before that, it rewrites the WAL
- * in place. Otherwise a power failure during the checkpoint could leave half of a transaction in the
+ * So a startup that finds a WAL copies it into the database, and truncates it. Before that, it rewrites the
+ * WAL in place. Otherwise a power failure during the checkpoint could leave half of a transaction in the
  * database, with no durable frames to complete it.
  */
 import { closeSync, fsyncSync, openSync, readSync, realpathSync, statSync, writeSync } from 'node:fs';

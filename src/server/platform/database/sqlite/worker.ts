@@ -1,6 +1,6 @@
 /**
- * The entry point of the worker thread that opens the SQLite store and serves its requests. One message may
- * contain many requests.
+ * The entry point of the worker thread that opens the SQLite database and serves its requests. One message
+ * may contain many requests.
  */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { openDatabase } from './database.ts';

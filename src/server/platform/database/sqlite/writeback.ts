@@ -2,7 +2,7 @@
  * Syncs the database's files repeatedly while another thread writes to them, so that no single sync takes
  * long.
  *
- * A vacuum writes the whole store to the write-ahead log (WAL), and then to the database. SQLite syncs each
+ * A vacuum writes all rows to the write-ahead log (WAL), and then to the database. SQLite syncs each
  * file only at the end, when the kernel may hold a gigabyte of dirty pages. That fills the disk's queue for
  * the duration of the sync, and every API call, even a read, waits until its audit event is on the same disk.
  * Frequent syncs are short, and the queue empties between them. They do not throttle the writer, so they
@@ -17,7 +17,7 @@ import { closeSync, fdatasync, openSync, realpathSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SQLITE_IOERR_FSYNC } from './failures.ts';
 
-/** SQLite writes a few megabytes in this time. */
+/** The pause between two syncs. SQLite writes a few megabytes in this time. */
 const PAUSE_MS = 10;
 
 /** Holds descriptors of the database and its WAL, and syncs them during another thread's work. */

@@ -25,10 +25,13 @@ import { prepareTallyWrites } from './tally-writes.ts';
 export type Write = RequestOf<'commit'> | RequestOf<'dropBatches'>;
 export type Outcome = { readonly value: unknown } | { readonly error: unknown };
 
-/** The change feed is pruned once in this many commits. */
+/** The change feed (the list of each commit's rows) is pruned once in this many commits. */
 const PRUNE_EVERY = 1000;
 
-/** Updates the rows, the batches, the ledger and the change feed in the same transaction. */
+/**
+ * Updates the rows, the batches of audit events, the ledger (usage by account) and the change feed in the
+ * same transaction.
+ */
 export class Writes {
   readonly #db: DatabaseSync;
   readonly #reads: Reads;
@@ -36,6 +39,7 @@ export class Writes {
   readonly #keepChanges: number;
   readonly #statements;
   readonly #addTallies;
+  /** The sequence number of the latest commit. */
   #position = 0;
 
   constructor(db: DatabaseSync, reads: Reads, path: string, keepChanges: number) {
@@ -87,8 +91,8 @@ export class Writes {
       const first = group[0];
       if (first === undefined || group.length === 1 || diagnose(error, this.#path).fatal)
         return group.map(() => ({ error }));
-      // One write of the group failed (disk full, a repeated id of a batch). Run each alone, so that only
-      // that one fails.
+      // One write of the group failed (disk full, a repeated id of a batch). Run each alone, so that the
+      // other writes succeed.
       return group.flatMap((write) => this.apply([write]));
     }
   }
@@ -114,7 +118,8 @@ export class Writes {
     if (conflict) return { error: conflict };
     this.#position += 1;
     let n = 0;
-    // Version 0 evicts the row from caches. The entry before it shows the backup that the row still exists.
+    // Lists a row in the change feed twice. The entry with version 0 evicts the row from caches. The entry
+    // before it, with the real version, shows the backup that the row still exists.
     const announce = ({ table, id }: RowRef, version = 0): void => {
       if (Number.isSafeInteger(version) && version > 0)
         this.#statements.change.run(this.#position, n++, table, id, version);

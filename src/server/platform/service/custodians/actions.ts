@@ -1,7 +1,7 @@
 /**
- * Stores the operator actions that custodians have approved (multi-party approval;
- * verify/approvals/actions.ts defines them). An action's row also prevents its approved request from being
- * used again.
+ * Stores the operator actions that have been approved by the *custodians*, the people who must jointly
+ * approve sensitive operations. verify/approvals/actions.ts defines the actions. An action's database row
+ * also prevents its approved request from being used again.
  */
 
 import { DAY_MS } from '../../../../base/clock.ts';
@@ -11,7 +11,10 @@ import type { Rows } from '../../database/rows-contract.ts';
 import { scanAll } from '../../database/scan-all.ts';
 import { defineTable } from '../../database/table.ts';
 
-/** Approved actions, keyed by the id of their signed statement. Rows are never deleted. */
+/**
+ * Approved actions, keyed by the id of their *statement*, the request that the custodians signed. Rows are
+ * never deleted.
+ */
 export const actionTable = defineTable<ApprovedAction>({
   name: 'approved-action',
   sinceSchema: 9,
@@ -24,6 +27,7 @@ export const actionTable = defineTable<ApprovedAction>({
   charges: 'none',
 });
 
+/** The number of days within which an approved action must be reviewed. */
 export const REVIEW_DAYS = 30;
 
 /**
@@ -38,8 +42,8 @@ export async function listActions(rows: Rows, account?: AccountId): Promise<read
 }
 
 /**
- * Returns whether an action still needs a review. Setting the first rules needs none, because all custodians
- * sign them.
+ * Returns whether an action still needs a review. The action that sets the first approval rules needs no
+ * review, because all custodians sign those rules. Its statement refers to no earlier rules.
  */
 export const needsReview = ({ review, statement }: Pick<ApprovedAction, 'review' | 'statement'>): boolean =>
   review === undefined && statement.rules !== '';

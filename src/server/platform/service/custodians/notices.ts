@@ -1,7 +1,7 @@
 /**
- * Stores the records of legal orders that tenants and the custody report may read. A tenant's notice of an
- * order can be delayed. No row exists until notice is given, so readers of these tables need no filter to
- * respect the delay.
+ * Stores the records of legal orders (an authority's demands to disclose a tenant's data) that tenants and
+ * the custody report may read. A tenant's notice of an order can be delayed. No database row exists until
+ * notice is given, so readers of these tables need no filter to respect the delay.
  */
 
 import { hash } from 'node:crypto';
@@ -10,6 +10,7 @@ import type { Rows } from '../../database/rows-contract.ts';
 import { scanAll } from '../../database/scan-all.ts';
 import { defineTable } from '../../database/table.ts';
 
+/** What an order demands, and on whose authority. */
 export type OrderTerms = {
   readonly id: string;
   readonly account: AccountId;
@@ -31,8 +32,8 @@ export type OrderTerms = {
 export type Notice = OrderTerms & { readonly approved: number; readonly noticed: number };
 
 /**
- * The table options for order records. Orders are evidence, so they survive a reset, and a backup must not
- * lose them.
+ * The table options for order records. Orders are evidence, so they survive the reset of a `--dev` server,
+ * and a backup must not lose them.
  */
 export const orderRecords = {
   sinceSchema: 9,
@@ -45,7 +46,7 @@ export const orderRecords = {
   charges: 'none',
 } as const;
 
-/** Notices of orders: `<account>/<order>`. */
+/** The notices of orders, keyed by `<account>/<order>`. */
 export const noticeTable = defineTable<Notice>({ name: 'order-notice', ...orderRecords });
 
 /** Returns the orders of which the account has had notice, oldest first. */
@@ -56,7 +57,10 @@ export async function noticedOrders(rows: Rows, account: AccountId): Promise<rea
 
 export type Disclosed = Pick<OrderTerms, 'id' | 'account' | 'authority' | 'law'>;
 
-/** One row for each item, resource and key whose content an order disclosed: `<hash of name>/<order>`. */
+/**
+ * One row for each item, resource and key whose content an order disclosed, keyed by `<hash of
+ * name>/<order>`.
+ */
 export const disclosedTable = defineTable<Disclosed>({ name: 'order-disclosed', ...orderRecords });
 
 /**
@@ -65,8 +69,11 @@ export const disclosedTable = defineTable<Disclosed>({ name: 'order-disclosed', 
  */
 export const disclosedPrefix = (name: string): string => `${hash('sha256', name, 'hex')}/`;
 
-/** Names the keys that services hold for an account, such as its S3 root. */
+/** Names the keys that services hold for an account, such as the root key of its S3 encryption. */
 export const serviceKeyName = (account: AccountId): string => `service keys of ${account}`;
 
-/** Names all resources of an account other than buckets. Their copies have no recorded source. */
+/**
+ * Names all resources of an account other than buckets. They share one name, because a copy of such a
+ * resource does not record its source.
+ */
 export const resourcesName = (account: AccountId): string => `resources of ${account}`;

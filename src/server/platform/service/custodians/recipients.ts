@@ -1,6 +1,7 @@
 /**
- * Stores each account's recipient: a public key in the age encryption format. On a server with custodians
- * (multi-party approval), new root secrets are encrypted to this key.
+ * Stores each account's recipient: a public key in the age encryption format. On a server with *custodians*,
+ * who must jointly approve sensitive operations, the account's new root access keys are encrypted to this
+ * key. The custodians can *announce* a replacement, which takes effect unless the account objects in time.
  */
 
 import { DAY_MS } from '../../../../base/clock.ts';
@@ -13,14 +14,14 @@ import { defineTable } from '../../database/table.ts';
 import type { TrustedTime } from '../../jobs/clock-guard.ts';
 import { listActions } from './actions.ts';
 
-/** How long an account can object to a recipient that a quorum has announced. */
+/** How long an account can object to a recipient that a quorum of custodians has announced. */
 export const NOTICE_DAYS = 7;
 
 export interface RootRecipient {
   readonly recipient?: string;
   /**
-   * The latest announced recipient to which the account did not object in time, or else the one that the
-   * account was created with. It is absent before the first announcement, and in rows from version 0.3.0.
+   * The latest announced recipient to which the account did not object in time, or else the recipient that
+   * the account was created with. It is absent before the first announcement, and in rows from version 0.3.0.
    */
   readonly confirmed?: string;
   /**
@@ -58,9 +59,9 @@ export async function requireRecipient(text: string): Promise<void> {
 }
 
 /**
- * Returns the account's recipient at `time`, but only if it is the last one that custodians confirmed. Any
- * access key of the account can set another recipient, so after a theft only the confirmed one is known to be
- * the owner's.
+ * Returns the account's recipient at `time`, but only if it is the last recipient that custodians confirmed.
+ * Any access key of the account can set another recipient, so after a theft only the confirmed recipient is
+ * known to be the owner's.
  */
 export async function findConfirmedRecipient(
   rows: Rows,
@@ -73,8 +74,8 @@ export async function findConfirmedRecipient(
 }
 
 /**
- * Returns the recipient of the account's creation, unless an announcement may have replaced it by `time`.
- * Version 0.3.0 did not record whether an announcement took effect, or the account objected.
+ * Returns the recipient that the account was created with, unless an announcement may have replaced it by
+ * `time`. Version 0.3.0 did not record whether an announcement took effect, or the account objected.
  */
 export async function findFirstRecipient(
   rows: Rows,

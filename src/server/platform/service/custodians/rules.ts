@@ -1,6 +1,6 @@
 /**
- * Stores the rules for multi-party approval, under which the server's custodians approve operator actions.
- * verify/approvals/rules.ts defines the rules.
+ * Stores the rules for multi-party approval, which state how many of the server's *custodians* (designated
+ * approvers) must approve each sensitive operator action. verify/approvals/rules.ts defines the rules.
  */
 
 import type { JsonObject } from '../../../../base/text/json.ts';
@@ -16,7 +16,7 @@ export interface RulesRecord {
   readonly settings?: JsonObject;
   /** Starts at 1, and increases with each change to this record. */
   readonly serial: number;
-  /** The times of the first rules and of the last change, in milliseconds since the epoch. */
+  /** When the first rules were set, and when the record last changed, in milliseconds since the epoch. */
   readonly established: number;
   readonly changed: number;
 }

@@ -1,4 +1,7 @@
-/** Compares the policies and tags that an init file declares with those on the server. */
+/**
+ * Compares the policies and tags that an init file declares with those on the server. An init file lists
+ * resources that the server creates at startup.
+ */
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 import { normalisePolicy } from '../../../../policy/normalise.ts';
 

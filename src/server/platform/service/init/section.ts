@@ -15,7 +15,9 @@ import type { InitHistory } from './history.ts';
 export interface InitSection<Item = object> {
   readonly name: string;
   readonly item: TSchema;
-  /** The members that hold secrets. They must not influence what the server stores about the file. */
+  /**
+   * The members of an item that hold secrets. They must not influence what the server stores about the file.
+   */
   readonly secrets: readonly string[];
   /**
    * The members that require `--dev`, each with a description of what it sets. `tags/name` means a member of
@@ -30,7 +32,10 @@ export interface InitSection<Item = object> {
   apply(item: Item, calls: InitCalls, context: InitContext): Promise<void>;
 }
 
-/** An item is applied in its `region`, by default that of its document. */
+/**
+ * One declared resource. It is created in its `region`, or by default in the Region of the init file's
+ * document.
+ */
 export type InitItem = Readonly<Record<string, unknown>> & { readonly region?: string };
 
 interface InitContext {
@@ -63,6 +68,7 @@ export function policyProblems(
   }
 }
 
+/** The schema option that rejects unknown members. */
 export const members = { additionalProperties: false };
 export const policy = (description: string) => Type.Object({}, { description });
 export const tags = Type.Optional(

@@ -2,9 +2,9 @@
  * Declares, for each operation of the operator API, what it reveals and what it changes.
  *
  * An operation compiles only if it has an entry here. The entry determines whether the operation needs the
- * approval of custodians, and whether it appears in tenants' audit logs.
- * docs/reference/operator-operations.md is generated from this table. Declare the most that any input can
- * cause, including through errors, counts and hashes.
+ * approval of *custodians* (the people who must jointly approve sensitive operations), and whether it appears
+ * in tenants' audit logs. docs/reference/operator-operations.md is generated from this table. Declare the
+ * worst case over all inputs, including through errors, counts and hashes.
  */
 import type { CoveredAction } from '../../../../verify/approvals/rules.ts';
 
@@ -47,7 +47,7 @@ type GuardedWritten = keyof typeof guardedWritten;
 
 /**
  * What an operation reveals and changes. `action` names the approval rule, and is present if and only if the
- * operation reveals or changes something guarded.
+ * operation reveals or changes something that needs approval.
  */
 export type Declaration =
   | { readonly reveals: OpenlyRevealed; readonly writes: OpenlyWritten; readonly action?: never }

@@ -1,6 +1,6 @@
 /**
- * Defines the operations of the operator API, which is served on a local socket. On a server with custodians,
- * some operations need multi-party approval; declarations.ts lists which.
+ * Defines the operations of the operator API, which is served on a local socket. On a server with
+ * *custodians*, some operations need the approval of several of those people; declarations.ts lists which.
  */
 import type { Call, Operation } from '../../../../base/aws/call.ts';
 import type { ValueOf } from '../../../../base/aws/operator-shapes.ts';
@@ -25,9 +25,9 @@ export interface OperatorCall extends Call<RowsChange> {
 
 /** Describes an action to the custodians who are asked to approve it. */
 export interface Description {
-  /** Full sentences that say what will happen. A request is void once they change. */
+  /** Full sentences that say what will happen. A request for approval is void once these sentences change. */
   readonly effects: readonly string[];
-  /** The accounts whose logs get the action, its signatures and its review. */
+  /** The accounts whose audit logs get the action, its signatures and its review. */
   readonly accounts: readonly AccountId[] | 'all';
   /**
    * The account that the action concerns, if the operation's own input does not name it. The request then has
@@ -35,8 +35,9 @@ export interface Description {
    */
   readonly account?: AccountId;
   /**
-   * Values that never recur, such as row versions, for any state that could change and then change back. A
-   * request is void once they change, so it does not become valid again when `effects` is true again.
+   * Values that never recur, such as the versions of database rows. List one for any state that could change
+   * and then change back. A request is void once these values change, so it cannot become valid again when
+   * `effects` is true again.
    */
   readonly boundTo: readonly number[];
   /**
@@ -60,9 +61,15 @@ export interface ApprovalHooks<Input, Described extends Description = Descriptio
    * before `run`, and the request is refused if the sentences have changed.
    */
   describe(input: Input): MaybePromise<Described>;
-  /** Set only for the action that repairs an audit log that witnesses can no longer cosign. */
+  /**
+   * Set only for the action that repairs the audit log when its witnesses (external services that cosign it)
+   * can no longer do so.
+   */
   readonly isUnwitnessed?: true;
-  /** Returns the rules that the action puts in force. Every key that is new in them must sign too. */
+  /**
+   * Returns the approval rules that the action puts in force. Every custodian's key that is new in those
+   * rules must sign too.
+   */
   newRules?(input: Input): Promise<Rules>;
 }
 
@@ -102,8 +109,8 @@ type DescriptionOf<Action, Input> = Action extends SingleAccountAction
   : Description;
 
 /**
- * Builds an operation that has a row in declarations.ts. Its input and output types are derived from the
- * shapes, so using a member that is not sent on the wire is a compile error.
+ * Builds an operation that has an entry in declarations.ts. Its input and output types are derived from its
+ * schemas (`input` and `output`), so using a member that is not sent on the wire is a compile error.
  */
 export function operatorOperation<
   const Name extends DeclaredName,
@@ -116,7 +123,7 @@ export function operatorOperation<
   return unlistedOperation<Name, Input, Output>(declarations[row.name], row, row.approval);
 }
 
-/** Builds an operation that the documentation does not list, because it is derived from another one. */
+/** Builds an operation that the documentation does not list, because it is derived from another operation. */
 export function unlistedOperation<
   const Name extends string,
   Input extends StructureShape,

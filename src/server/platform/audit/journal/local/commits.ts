@@ -1,7 +1,8 @@
 /**
- * Tracks the batches of audit events that were written as part of a SQLite commit, and stay there until they
- * are numbered. Each acknowledged batch is also kept in memory. An attacker with write access to the database
- * therefore cannot remove it from a running server, and numbering need not verify it.
+ * Tracks the batches of audit events that were written as part of a SQLite commit, and stay there until
+ * *numbering* gives their events indexes and moves them into the audit log. Each acknowledged batch is also
+ * kept in memory. An attacker with write access to the database therefore cannot remove it from a running
+ * server, and numbering need not verify it.
  */
 import type { LogBatch } from '../../../database/contract.ts';
 import type { SqliteStore } from '../../../database/sqlite/store.ts';
@@ -35,7 +36,10 @@ export class CommittedBatches {
     return [...new Set([...stored, ...this.#acknowledged.keys()])];
   }
 
-  /** Returns the batches of these ids, in no order. If `next` is set, those from that id on are left out. */
+  /**
+   * Returns the batches of these ids, in no order. If the result has `next`, the size limit was reached, and
+   * the batches from that id on are left out.
+   */
   async read(
     ids: readonly bigint[],
   ): Promise<{ batches: readonly WaitingBatch[]; next?: bigint | undefined }> {

@@ -1,12 +1,16 @@
 /**
  * The framing of the audit log's files on a single server: docs/internals/formats/journal-local.md, "Frames".
  * Each frame has JSON metadata and binary data. A checksum detects torn and damaged frames, and a magic
- * number lets a reader find the next frame after one. Only MACs protect against forgery.
+ * number lets a reader find the next frame after a damaged frame. Only MACs protect against forgery.
  */
 import { crc32 } from 'node:zlib';
 
-/** JSON never contains the bytes 0x00 or 0xff, so an event cannot contain a frame. */
+/**
+ * The marker at the start of each frame. JSON never contains the bytes 0x00 or 0xff, so an event cannot
+ * contain a frame.
+ */
 const MAGIC = Buffer.of(0x00, 0x4c, 0x48, 0xff);
+/** The offset in a frame from which its checksum applies. */
 const CHECKED_FROM = 8;
 const HEAD_SIZE = 16;
 
@@ -54,8 +58,8 @@ export const toBase64 = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
 
 /**
- * Returns the metadata of a damaged frame, which is found by its first characters `text`, if it is still
- * valid JSON.
+ * Salvages the metadata of a damaged frame. It searches for `text`, the metadata's first characters, and
+ * returns undefined unless the metadata is still valid JSON.
  */
 export function guessMeta<Meta extends { readonly header: string }>(bytes: Buffer, text: string) {
   try {

@@ -1,8 +1,8 @@
 /**
  * Repairs a segment file of the audit log for `lockholm audit repair`:
- * docs/internals/formats/journal-local.md, "Repair". The command has no key, so it can keep a block only if
- * it finds the block's header and MAC, and data that matches them. Other entries are replaced by
- * placeholders.
+ * docs/internals/formats/journal-local.md, "Repair". A segment file holds consecutive *blocks* of entries,
+ * each in a checksummed frame. The command has no key for MACs, so it can keep a block only if it finds the
+ * block's header and MAC, and data that matches them. Other entries are replaced by placeholders.
  */
 import { hash } from 'node:crypto';
 import type { BlockHeader, LogRecord } from '../format.ts';
@@ -17,12 +17,13 @@ export interface DamagedSegment {
   readonly first: number;
   /** The index after its last entry. */
   readonly end: number;
-  /** The remains of its file, and its index if that is intact. */
+  /** What is left of the segment's file. */
   readonly bytes: Buffer;
+  /** The blocks that the segment's index file lists, if that file is intact. */
   readonly index: readonly BlockPlace[];
 }
 
-/** Returns an event for a lost entry. `time` is that of a neighbouring block, if there is one. */
+/** Returns a placeholder event for a lost entry. `time` is the time of a neighbouring block, if any. */
 type Placeholder = (time: number | undefined) => LogRecord;
 
 const headerOf = ({ header }: BlockMeta): BlockHeader => JSON.parse(header);

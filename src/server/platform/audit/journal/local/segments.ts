@@ -1,7 +1,9 @@
 /**
  * Stores the audit log's blocks on a single server, in one append-only file for each segment:
- * docs/internals/formats/journal-local.md, "Segments". A closed segment also has an index file, which repeats
- * the metadata of each block. The index is only a cache.
+ * docs/internals/formats/journal-local.md, "Segments". A *block* is a compressed run of entries, stored in a
+ * checksummed *frame*. A *segment* is a run of blocks that expire together, and is identified by the number
+ * of its first entry. The *head* is the record of the log's committed size. A closed segment also has an
+ * index file, which repeats the metadata of each block. The index is only a cache.
  */
 import { constants } from 'node:fs';
 import { open, readdir, readFile, rm } from 'node:fs/promises';
@@ -32,7 +34,7 @@ const FILE_NAME = /^([0-9]{12})\.blocks$/;
 export interface BlockMeta {
   readonly first: number;
   readonly header: string;
-  /** The MAC in base64, or the empty string for placeholders. */
+  /** The MAC in base64, or the empty string for a block of placeholders, which replace lost entries. */
   readonly mac: string;
   readonly bytes: number;
   readonly accounts: readonly AccountTimes[];
@@ -47,7 +49,7 @@ export interface BlockPlace extends BlockMeta {
 export const blocksPath = (folder: string, segment: number, kind: 'blocks' | 'index' = 'blocks'): string =>
   join(folder, `${String(segment).padStart(12, '0')}.${kind}`);
 
-/** Returns the first index of each segment that has a file in `names`, in order. */
+/** Returns the first entry number of each segment that has a file in `names`, in order. */
 export const segmentsIn = (names: readonly string[]): readonly number[] =>
   names.flatMap((name) => FILE_NAME.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => a - b);
 
@@ -59,7 +61,7 @@ export const metaOf = ({ first, header, mac, bytes, accounts }: NewBlock): Block
   accounts,
 });
 
-/** Returns the frame that belongs at a place, if it has this data. */
+/** Rebuilds the frame of the block at a place, with this data. */
 const frameAt = ({ size: _size, end: _end, ...meta }: BlockPlace, data: Uint8Array): Buffer =>
   encodeFrame(meta, data);
 
@@ -166,7 +168,8 @@ export class SegmentFiles implements BlockSource {
   }
 
   /**
-   * See `BlockSource.findBlocks`. Missing blocks are included, because they may have had events in the range.
+   * Finds the blocks that may have an account's events in a range. Missing blocks are included, because they
+   * may have had events in the range.
    */
   async findBlocks(segment: number, { account, from, to, since, until, newestFirst }: AccountRange) {
     const places = await this.places(segment);
@@ -194,8 +197,9 @@ export class SegmentFiles implements BlockSource {
   }
 
   /**
-   * Converts metadata to a header row. A block without a MAC counts as a placeholder only in a closed
-   * segment. A repair never puts placeholders into the last segment, because startup depends on its entries.
+   * Converts metadata to the form that readers use. A block without a MAC counts as a placeholder only in a
+   * closed segment. A repair never puts placeholders into the last segment, because startup depends on its
+   * entries.
    */
   headerOf({ first, header, mac }: BlockMeta): HeaderRow {
     const isLost = mac === '' && first < this.#head().segment;
@@ -262,7 +266,8 @@ export class SegmentFiles implements BlockSource {
   }
 
   /**
-   * See `JournalStore.inspectBlocks`. It also replaces a damaged index, which is the second copy of headers.
+   * Returns a page of blocks for an integrity check, with what is left of damaged blocks. It also replaces a
+   * damaged index file, which is the second copy of the headers.
    */
   async inspect(segment: number, index: number): Promise<readonly InspectedBlock[]> {
     const places = await this.places(segment);
@@ -311,7 +316,8 @@ export class SegmentFiles implements BlockSource {
   }
 
   /**
-   * See `JournalStore.replaceBlock`. The frame is the one that was there, so it fits between its neighbours.
+   * Rewrites a damaged or missing block. The new frame is identical to the original, so it fits between its
+   * neighbours.
    */
   async replace(segment: number, block: NewBlock): Promise<void> {
     const places = await this.places(segment);
@@ -370,7 +376,7 @@ export class SegmentFiles implements BlockSource {
     return places ? { places, size: Infinity } : { places: [], size: segment };
   }
 
-  /** The next read scans the segment again if this fails. */
+  /** Writes a segment's index file. If that fails, the next read scans the segment again. */
   async #writeIndex(segment: number, blocks: readonly BlockPlace[]): Promise<void> {
     const last = blocks.at(-1);
     if (!this.#isWriter || last === undefined) return;

@@ -1,6 +1,7 @@
 /**
- * The *spool* is a write-ahead file that makes batches of audit events durable until they are numbered:
- * docs/internals/formats/journal-local.md, "Spool".
+ * The *spool* is a write-ahead file that makes batches of audit events durable until they are *numbered*,
+ * that is, given their indexes and moved into the audit log: docs/internals/formats/journal-local.md,
+ * "Spool".
  *
  * A call waits for one write to one file. The batch also stays in memory, so the spool is read only at
  * startup. Two files are used alternately, and each is overwritten from its beginning once all its batches
@@ -33,7 +34,7 @@ const LONE_BYTES = 3072;
 
 interface SpoolFile {
   readonly file: PreallocatedFile;
-  /** The end and the id of its last batch. */
+  /** The end offset and the id of the file's last batch. */
   end: number;
   last: bigint;
 }
@@ -103,7 +104,10 @@ export class Spool {
     this.waiting.push({ id, data, mac });
   }
 
-  /** Forgets the batches up to an id. The head that includes them MUST be durable. */
+  /**
+   * Forgets the batches up to an id. The audit log's head (its record of committed entries) MUST already
+   * include them durably.
+   */
   release(numbered: bigint): void {
     this.waiting = this.waiting.filter(({ id }) => id > numbered);
   }

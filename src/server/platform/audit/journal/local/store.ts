@@ -1,17 +1,18 @@
 /**
- * Stores the audit log's journal in the data folder of a single server:
+ * Stores the audit log in the data folder of a single server:
  * docs/internals/formats/journal-local.md.
  *
- * A batch of events waits for numbering in one of two places. If its call commits rows, the batch is a row in
- * SQLite, written in the same transaction. Otherwise it is in the spool file. Both get their ids from one
- * counter, so numbering can merge them in the order in which they were sent. An attacker with write access to
- * the database can choose ids too, so the ids that this store returns also encode which place a batch is in.
+ * A batch of new events waits in one of two places until *numbering* gives the events their indexes. If its
+ * call changes the database, the batch is a row in SQLite, written in the same transaction. Otherwise it is
+ * in the *spool*, a write-ahead file. Both get their ids from one counter, so numbering can merge them in the
+ * order in which they were sent. An attacker with write access to the database can choose ids too, so the ids
+ * that this store returns also encode which place a batch is in.
  *
- * `extend` writes its blocks, and then replaces the head file, which is its commit point. The batches are
- * deleted afterwards. If the server crashes in between, numbering finds them again, and drops them as
- * duplicates.
+ * `extend` appends the numbered events as *blocks* to a *segment* file. It then replaces the *head* file,
+ * which records the log's extent. That replacement is the commit point. The batches are deleted afterwards.
+ * If the server crashes in between, numbering finds them again, and drops them as duplicates.
  *
- * The head is not in SQLite, so that a rollback of the database does not also roll back the journal.
+ * The head is not in SQLite, so that a rollback of the database does not also roll back the audit log.
  */
 
 import { appendFile, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
@@ -42,10 +43,13 @@ import { endOf, SegmentFiles, segmentsIn } from './segments.ts';
 import { byId, Spool } from './spool.ts';
 
 const SEGMENT_BYTES = 256 * MIB;
-/** This bounds the index of a segment, which is in memory. */
+/** The most blocks in a segment. It bounds the segment's list of blocks, which is kept in memory. */
 const SEGMENT_BLOCKS = 8192;
-/** A row whose id is this far ahead of the spool's is forged, and must not exhaust the counter. */
+/**
+ * A batch in SQLite whose id is this far ahead of the spool's is forged, and must not exhaust the counter.
+ */
 const MAX_LEAD = 2n ** 32n;
+/** The size limit of the file that keeps forged batches as evidence. */
 const EVIDENCE_BYTES = 64 * MIB;
 
 /**
@@ -186,7 +190,10 @@ class LocalStore implements JournalStore {
     });
   }
 
-  /** Appends to the spool. It needs no fence, because only one server uses the folder. */
+  /**
+   * Appends to the spool. The `fence` argument, which stops outdated nodes, is not needed, because only one
+   * server uses the folder.
+   */
   append(batch: LogBatch): Promise<void> {
     return this.#spool.append(++this.#lastId, batch);
   }
