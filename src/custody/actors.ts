@@ -27,8 +27,8 @@ export const UNDECLARED_JURISDICTION = 'undeclared law';
 const AUTHORITY = 'authority:';
 
 /**
- * Returns the government of a jurisdiction, as an actor that consists of all parties that it can compel. That
- * may include the data's owner.
+ * Returns the government of a jurisdiction (`law`), as an actor that consists of all parties that it can
+ * compel. Those may include the data's owner, but not the hypothetical attackers.
  */
 export const governmentUnder = ({ world, parties }: Evaluation, law: string): Actor => ({
   id: AUTHORITY + law,
@@ -42,7 +42,7 @@ export const jurisdictionOfGovernment = (id: string): string | undefined =>
   id.startsWith(AUTHORITY) ? id.slice(AUTHORITY.length) : undefined;
 
 /**
- * Returns the operator as a whole, then each party, then the authorities. Actors without parties are omitted.
+ * Returns the operator as a whole, then each party, then the governments. Actors without parties are omitted.
  */
 export function actorsOf(judged: Evaluation): readonly Actor[] {
   const { world, parties, everybody } = judged;

@@ -6,7 +6,7 @@
 import type { Actor } from './actors.ts';
 import type { Letter } from './parties.ts';
 
-/** Members of one class of interchangeable parties, any `count` of whom are needed. */
+/** A group of interchangeable helpers (`of`), any `count` of whom are needed. */
 export interface Need {
   readonly letter: Letter;
   readonly count: number;
@@ -30,12 +30,17 @@ export interface Way {
   readonly seenBy: NoticedBy;
 }
 
+/** The result for one actor and one question. With `alone`, the actor needs no helpers. */
 export type Verdict =
   | { readonly answer: 'alone' | 'needs'; readonly ways: readonly Way[] }
   /** Every recorded copy is destroyed, or none ever existed. */
   | { readonly answer: 'nobody on record' }
   | { readonly answer: 'not known' };
 
+/**
+ * The order in which letters are shown: the operator's root, a holder of the seal, the hosting provider, any
+ * other party, the tenant, and an unknown party.
+ */
 const order: readonly Letter[] = ['O', 'K', 'H', 'X', 'T', '?'];
 
 /**
@@ -73,8 +78,8 @@ function lettersOf(ways: readonly Way[], actor: Actor): readonly (readonly Lette
 }
 
 /**
- * Returns the letters to show. The operator's people can call on its root and service account, so for them
- * `O` is omitted if other parties are needed too.
+ * Returns the letters to show. The operator's people can get help from the operator's root user and service
+ * account (`O`), so for them `O` is omitted if other helpers are needed too.
  */
 function visibleLetters(letters: ReadonlySet<Letter>, { isOperators }: Actor): readonly Letter[] {
   const all = order.filter((letter) => letters.has(letter));
@@ -84,6 +89,7 @@ function visibleLetters(letters: ReadonlySet<Letter>, { isOperators }: Actor): r
 const isProperSubset = (a: readonly Letter[], b: readonly Letter[]): boolean =>
   a.length < b.length && a.every((letter) => b.includes(letter));
 
+/** The words for each value of `Way.brings`. */
 const marks = {
   'locked copy': 'holds a locked copy',
   part: 'holds a part',

@@ -28,8 +28,8 @@ const verdict = (given: Verdict, actor: Actor): VerdictReport => ({
 const detectionOrder = ['nobody', "the operator's log only", 'the tenant independently'] as const;
 
 /**
- * Returns who would notice the least detectable way. Ways that need the tenant's help are skipped, because
- * the tenant is aware of those anyway.
+ * Returns who would notice if the actor used its least detectable way. Ways that need the tenant's help are
+ * skipped, because the tenant is aware of those anyway.
  */
 function leastDetection(given: Verdict): Pick<VerdictReport, 'seenBy'> {
   const ways = 'ways' in given ? given.ways : [];
@@ -45,16 +45,19 @@ export interface VerdictReport {
   readonly ways: readonly Way[];
   /** Each way in words. */
   readonly inFull: readonly string[];
-  /** Set if an unknown party may have the material. Checks then treat the verdict as `alone`. */
+  /**
+   * Set if an unknown party may have the material. A `--fail-if` check then assumes that the actor needs no
+   * help.
+   */
   readonly notKnown?: true;
   /**
-   * Who would notice the least detectable way. Absent if there is no known way, or if every way needs the
-   * tenant.
+   * Who would notice if the actor used its least detectable way. Absent if there is no known way, or if every
+   * way needs the tenant.
    */
   readonly seenBy?: NoticedBy;
 }
 
 export interface CellReport extends VerdictReport {
-  /** The verdict after the next start, if replacing the software would change it. */
+  /** The verdict after the server's next start, if replacing the software would change it. */
   readonly fromNextStart?: VerdictReport;
 }

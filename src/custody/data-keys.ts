@@ -29,7 +29,10 @@ export const VOLUME_KEY_LIFETIME: DataKeyLifetime = 'while in use';
 export const holdsDataKey = (lifetime: DataKeyLifetime, isInUse: boolean): boolean =>
   lifetime === 'while in use' && isInUse;
 
-/** Returns the fact that a process holds a data key. The caller MUST list that key among the materials. */
+/**
+ * Returns the fact (an input of the custody rules) that a process has a data key in memory. The caller MUST
+ * also add a `material` fact for that data key.
+ */
 export const heldKeyFact = (process: string, dataKey: string): FactWithoutBasis => ({
   fact: 'mem',
   process,

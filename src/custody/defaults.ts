@@ -6,8 +6,8 @@
  * names the root user of a host, no party could read its memory, and the answer would be a false "No".
  *
  * Each function below fills one kind of gap. The facts that it adds have the basis `assumed`, so the report
- * can list them, and a declaration can replace them. The order of the functions matters: for example,
- * `assumeRoots` needs the hosts that `assumeHosts` has filled in.
+ * can list them, and the operator's declarations can replace them. The order of the functions matters: for
+ * example, `assumeRoots` needs the hosts that `assumeHosts` has filled in.
  */
 import { assumed, withBasis } from './basis.ts';
 import {
@@ -20,9 +20,10 @@ import {
   TENANT,
 } from './facts.ts';
 
-/** The default host of processes and places. */
+/** The default host of processes and storage places. */
 export const OPERATORS_HOST = "operator's host";
 export const OPERATORS_ROOT = "operator's root";
+/** The party that stands for any eavesdropper on the network. */
 export const NETWORK = 'whoever is on the network path';
 /** The kind of a party whose role is not declared. */
 export const UNKNOWN_ROLE = 'party';
@@ -46,7 +47,7 @@ export function withDefaults({ at, facts }: Facts): Facts {
 const assume = (because: string, ...facts: readonly FactWithoutBasis[]): readonly Fact[] =>
   withBasis(assumed(because), ...facts);
 
-/** A process or place without a host is on the operator's host. */
+/** If a process (`proc`) or a storage place has no host, it is assumed to be on the operator's host. */
 const assumeHosts = (facts: readonly Fact[]): readonly Fact[] =>
   facts.map((fact) =>
     (fact.fact === 'proc' || fact.fact === 'place') && fact.host === undefined
@@ -77,7 +78,10 @@ function assumeRoots(facts: readonly Fact[]): readonly Fact[] {
   ];
 }
 
-/** A process without a known user shares its user with every party that has a login. */
+/**
+ * If a process's operating system user is not known, every party that has a login is assumed to be able to
+ * act as that user.
+ */
 function assumeUsers(facts: readonly Fact[]): readonly Fact[] {
   const shared = (process: string) => `shared user of ${process}`;
   const open = factsOfKind(facts, 'proc').filter(({ user }) => user === undefined);

@@ -21,10 +21,14 @@ const loggedRules = new Set<number>([
   ruleNumbers.orderDisclosedContent,
 ]);
 
-/** Whether the action behind a clause is logged. A key host does not log the use of keys. */
+/**
+ * Whether the action behind a clause (one application of a custody rule) is logged. A key host does not log
+ * the use of keys, so calls with its pre-shared key do not count.
+ */
 const isLogged = ({ rule, facts }: Clause): boolean =>
   loggedRules.has(rule) && !facts.some((fact) => fact.fact === 'accepts' && fact.credential === KEY_HOST_KEY);
 
+/** Returns who would notice the access that the question asks about. */
 export type DetectionOf = (coalition: Coalition, question: Question) => NoticedBy;
 
 /**

@@ -20,8 +20,8 @@ export const NEW_DATA =
 export const ASK_OPERATOR = 'Ask the operator, whose report covers all accounts.';
 
 /**
- * Returns the first doubt about a group of parties, and the party that it concerns, which may be `ANYBODY`. A
- * doubt exists whenever a verdict for that group is `not known`.
+ * Returns the first doubt about a group of parties, and the party that the doubt concerns, which may be
+ * `ANYBODY`. There is always a doubt if a result for that group is `not known`.
  */
 export function doubtOf(
   judged: Evaluation,
@@ -39,6 +39,7 @@ export function doubtOf(
       settle:
         'Use a new key, or have the operator name who has the only copy, with lockholm custody declare --only-copy.',
     };
+  // The remaining doubts are about secrets that the parties could once copy (their `ever` facts).
   const exposures = exposuresTo(judged, parties);
   const decrypting = exposures.filter(({ material }) => decryptsSubject(judged, material));
   const worst = decrypting.find(({ material }) => material !== OBJECT_KEY) ?? decrypting[0];
@@ -67,6 +68,7 @@ const KEPT_KEYS: Doubt = {
   because: 'once had access to the server, and may have kept keys',
   settle: 'Rotate the seal, replace the access keys, and re-encrypt the data under a new key.',
 };
+/** Doubts for particular secrets that a party may have kept, by the secret's name. */
 const keptDoubts: Readonly<Record<string, Doubt>> = {
   [OBJECT_KEY]: {
     because: 'may have kept the keys of individual objects, which a change of KMS key does not replace',

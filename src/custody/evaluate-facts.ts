@@ -3,17 +3,18 @@
  * questions, the smallest groups of parties ("coalitions") that succeed. A party is a person, company or
  * role, and the input is a list of facts about the system (facts.ts).
  *
- * Access is often indirect: root reads the seal, the seal opens the domain key, and that opens the key
- * material. A list of such paths that is written by hand would miss some, and each missed path is a false
- * "No". So the paths are derived, in four steps:
+ * Access is often indirect: root reads the seal, the seal protects the server's internal keys, and those
+ * decrypt the key material. A list of such paths that is written by hand would miss some, and each missed
+ * path is a false "No". So the paths are derived, in four steps:
  *
  * 1. defaults.ts fills each gap in the facts with the worst case.
  * 2. Parties with identical facts are grouped, so that a quorum is counted and not enumerated.
  * 3. The rules turn the facts into clauses, such as "access to the engine's memory yields its key material".
  * 4. evaluate/fixpoint.ts solves the clauses.
  *
- * The last two steps run a second time if a party can replace a program or unlock a process, because that may
- * give it more after the next start. table.ts turns the result into a verdict for each actor.
+ * The last two steps run a second time if a party can replace a program or unlock a process, because the
+ * party may then gain more access at that process's next start. table.ts turns the result into an answer (a
+ * "verdict") for each party or group of parties.
  */
 import { partiesIn, withDefaults } from './defaults.ts';
 import { Classes } from './evaluate/coalition.ts';
@@ -42,15 +43,19 @@ export type Subject = { readonly key: string } | { readonly object: string };
 /** Clauses, and the coalitions that they yield. */
 export interface Solution {
   readonly clauses: readonly Clause[];
+  /** The minimal coalitions for which each conclusion holds. */
   readonly ways: Ways;
 }
 
 /** The result of evaluating the rules for one subject. table.ts derives the verdicts from it. */
 export interface Evaluation {
   readonly subject: Subject;
+  /** The facts, including the defaults. */
   readonly world: FactIndex;
   readonly parties: Parties;
+  /** The groups of interchangeable parties. */
   readonly classes: Classes;
+  /** The names of all parties, including the placeholder for an unknown party. */
   readonly everybody: readonly string[];
   readonly materials: readonly string[];
   /**
@@ -58,13 +63,16 @@ export interface Evaluation {
    */
   readonly lockedPlaces: readonly string[];
   readonly now: Solution;
-  /** The same object as `now` if there are no `chooses` or `unlocks` facts. */
+  /**
+   * The solution after the next start. It is `now` itself if no party can replace a program or unlock a
+   * process.
+   */
   readonly nextStart: Solution;
   /** Computes the minimal coalitions from only the given clauses. */
   readonly solve: (clauses: readonly Clause[]) => Ways;
 }
 
-/** Returns the atom that holds for a coalition if the answer to the question is yes. */
+/** Returns the conclusion ("atom") that holds for a coalition if the answer to the question is yes. */
 export const goal = (question: Question): Atom => `goal(${question})` as Atom;
 
 /**
@@ -87,6 +95,7 @@ export function judge(given: Facts, subject: Subject): Evaluation {
   const goalClauses = goals(materials, keys);
   const solve = (clauses: readonly Clause[]) =>
     leastFixpoint([...clauses, ...goalClauses], classes, everybody);
+  // Also derives which conclusions depend on decrypting ("opening") a copy in one of `lockedPlaces`.
   const solveWithOpenings = (clauses: readonly Clause[]) => {
     const all = [...clauses, ...goalClauses];
     const opened = openingClauses(all, lockedPlaces);
@@ -139,7 +148,10 @@ const keysOf = (world: FactIndex, subject: Subject, materials: readonly string[]
         ),
       ];
 
-/** Returns the clauses that define the three questions for this subject. They belong to no numbered rule. */
+/**
+ * Returns the clauses that define the three questions for this subject. They have rule number 0, because they
+ * are definitions.
+ */
 const goals = (materials: readonly string[], keys: readonly string[]): readonly Clause[] =>
   [
     ...materials.map((material) => ({ head: goal('M'), body: [has(material)] })),

@@ -1,5 +1,5 @@
 /**
- * Builds the proof for one cell of the custody report: the tree of rules and facts by which an actor (a
+ * Builds the proof for one answer in the custody report: the tree of rules and facts by which an actor (a
  * person, a company or a group of them) and its helpers gain access to a key or its data.
  */
 import type { Actor } from './actors.ts';
@@ -17,19 +17,26 @@ export interface Step {
   /** The rule's number in docs/internals/custody-model.md, or 0 for a definition or the question itself. */
   readonly rule: number;
   readonly facts: readonly Fact[];
+  /** The proofs of the premises. */
   readonly because: readonly Step[];
   /** The members of a quorum. */
   readonly members: readonly string[];
 }
 
+/** One means of access, with its proof. */
 export interface Path {
   /** The actor's helpers. Among interchangeable parties, the first ones are chosen. */
   readonly others: readonly string[];
+  /** What the actor itself contributes: an encrypted copy of a secret, some other part, or nothing. */
   readonly brings: NeededParties['brings'];
   readonly step: Step;
 }
 
-/** Returns one path for each minimal set of helpers, or none if no known party has access. */
+/**
+ * Returns one path for each minimal set of helpers, or no paths if no known party has access. With
+ * `nextStart`, the paths include what an actor gains by replacing the software before the server's next
+ * start.
+ */
 export function explain(
   judged: Evaluation,
   actor: Actor,

@@ -1,6 +1,7 @@
 /**
- * Parses a JSON file of custody facts (see facts.ts), and defines its JSON schema (draft 2020-12). With such
- * a file, the custody report can be computed without a server.
+ * Parses a JSON file of custody facts, and defines its JSON schema (draft 2020-12). A fact is one statement
+ * about the system, such as "this person is root on that host" (facts.ts). With such a file, the custody
+ * report can be computed without a server.
  */
 import Type, { type TProperties, type TSchema } from 'typebox';
 import { schemaProblems } from '../base/text/schema.ts';
@@ -36,6 +37,7 @@ const fieldTypes = {
 };
 type Fields = Readonly<Record<string, keyof typeof fieldTypes | readonly string[]>>;
 
+/** The fields of each kind of basis. A fact's basis is the reason to believe it. */
 const basisForms: Readonly<Record<Basis['basis'], Fields>> = {
   enforced: { by: 'text', on: 'text' },
   recorded: { in: ['journal', 'lineage', 'store'], entry: 'text?' },

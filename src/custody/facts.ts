@@ -5,7 +5,7 @@
  * by a vendor, or assumed.
  *
  * If the rules read the server directly, a tenant could not check an answer. So facts are their only input,
- * and a file of facts gives the same verdicts without a server. The table `vocabulary` lists the fields of
+ * and a file of facts gives the same answers without a server. The table `vocabulary` lists the fields of
  * each kind of fact. The TypeScript types below and the JSON schema in facts-file.ts are derived from it.
  *
  * The short names, such as `mem`, `came` and `ever`, appear in facts files and signed reports, so they cannot
@@ -48,7 +48,7 @@ export const vocabulary = {
   /** The party can act as this user of the operating system. */
   account: { party: 'text', user: 'text' },
   /**
-   * The party reaches only the operator's socket, and cannot act as the server's user:
+   * The party reaches only the socket of the operator API, and cannot act as the server's user:
    * docs/audit/restricting-operators.md.
    */
   confined: { party: 'text' },
@@ -57,8 +57,9 @@ export const vocabulary = {
   /** Every party can connect to the process. */
   reachable: { process: 'text' },
   /**
-   * The records cannot rule out that the party can read the data: see `Doubt` in doubts.ts. `because` and
-   * `settle` are for display. `cause` is a code for the doubts that a report treats specially.
+   * The server's records cannot rule out that the party can read the data. `because` (the reason) and
+   * `settle` (the step that would resolve the doubt) are for display. `cause` is a code for the doubts that a
+   * report treats specially.
    */
   unproven: { party: 'text', because: 'text', settle: 'text', cause: 'text?' },
   /** The party has received content of the subject under a legal order. */
@@ -100,7 +101,7 @@ export const vocabulary = {
   reader: { party: 'text', place: 'text' },
   /** The secret is a credential with which anybody can read the place. */
   opens: { secret: 'text', place: 'text' },
-  /** No copy of a row is left in the place this many days after its deletion. */
+  /** No copy of a database row is left in the place this many days after the row's deletion. */
   retention: { place: 'text', days: 'count' },
   /** The place no longer has any state from before `until`. */
   pruned: { place: 'text', until: 'time?' },
@@ -109,7 +110,7 @@ export const vocabulary = {
    * `CLEAR`.
    */
   stored: { secret: 'text', place: 'text', under: 'text' },
-  /** The material is one of the key's materials. */
+  /** The key has this key material. A key that was rotated has several. */
   material: { key: 'text', material: 'text' },
   /** The object is encrypted under the material. */
   object: { object: 'text', material: 'text' },
@@ -121,7 +122,7 @@ export const vocabulary = {
   ever: { material: 'text', party: 'text', from: 'time?', to: 'time?' },
   /** The principal has received `n` plaintext data keys of the key. */
   handed: { key: 'text', principal: 'text', n: 'count' },
-  /** Whether a process lets its callers wrap the material out. */
+  /** Whether a process lets its callers export the material. */
   extractable: { process: 'text', material: 'text', answer: ['yes', 'no'] },
   /** The secret is a passphrase. */
   passphrase: { secret: 'text' },
@@ -131,7 +132,7 @@ export const vocabulary = {
   remote: { secret: 'text' },
   /**
    * The PKCS#11 token `place` on the host is a hardware HSM, whose PIN does not allow copying a key. The
-   * party holds the HSM's vendor-specific backups, or can make one.
+   * party holds the HSM's vendor-specific backups, or can make such a backup.
    */
   hardware: { place: 'text', host: 'text', party: 'text' },
   /** Calls are encrypted all the way to the process. */
@@ -140,7 +141,10 @@ export const vocabulary = {
 
 export type FactName = keyof typeof vocabulary;
 
-/** The reason to believe a fact. */
+/**
+ * The reason to believe a fact. A `recorded` fact comes from the audit log (`journal`), the history of a
+ * key's material (`lineage`), or the database (`store`).
+ */
 export type Basis =
   | { readonly basis: 'enforced'; readonly by: string; readonly on: string }
   | { readonly basis: 'recorded'; readonly in: 'journal' | 'lineage' | 'store'; readonly entry?: string }

@@ -131,5 +131,7 @@ const contains = (whole: Law, part: Law): boolean =>
 export const jurisdictionsOverlap = (one: Law, other: Law): boolean =>
   contains(one, other) || contains(other, one);
 
-/** The value that is declared as the hosting provider of a machine that the operator owns. */
+/**
+ * The name that an operator gives as a machine's hosting provider to state that the machine is not rented.
+ */
 export const OWN_HARDWARE = 'nobody';

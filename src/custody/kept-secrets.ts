@@ -1,8 +1,8 @@
 /**
- * Accounts for past access in custody verdicts (rule 22 in docs/internals/custody-model.md). A party (a
- * person, company or role) that could once copy a secret may have kept it, even if the party has lost its
- * access or the secret has been deleted. If the kept secrets would let an actor (one or more parties) succeed
- * alone, the actor's verdict is at best "not known".
+ * Accounts for past access in the custody report's results, or "verdicts" (rule 22 in
+ * docs/internals/custody-model.md). A party (a person, company or role) that could once copy a secret may
+ * have kept it, even if the party has lost its access or the secret has been deleted. If the kept secrets
+ * would let an actor (one or more parties) succeed alone, the actor's verdict is at best "not known".
  */
 
 import type { Actor } from './actors.ts';
@@ -25,6 +25,7 @@ export function createKeptSecretsCheck(judged: Evaluation): (actor: Actor, quest
   const solved = new Map<string, ReturnType<Evaluation['solve']>>();
   return ({ parties }, question) => {
     const kept = [...new Set(exposuresTo(judged, parties).map(({ material }) => material))].sort();
+    // Kept secrets do not affect question P, which asks whether the actor sees plaintext in transit.
     if (kept.length === 0 || question === 'P') return false;
     if (kept.some((secret) => decryptsSubject(judged, secret))) return true;
     const cacheKey = JSON.stringify(kept);
@@ -34,7 +35,7 @@ export function createKeptSecretsCheck(judged: Evaluation): (actor: Actor, quest
   };
 }
 
-/** Solves the rules as if every party had these secrets, and could use them at every process. */
+/** Solves the rules as if every party had these secrets, and could connect to every process to use them. */
 function solveWith({ world, materials, now, solve }: Evaluation, kept: readonly string[]) {
   const locked = kept.filter((secret) => secret.startsWith(LOCKED_COPY));
   // An encrypted copy of HSM files is not a credential, so it is no reason to assume access to a process.

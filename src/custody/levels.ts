@@ -70,7 +70,9 @@ export const isYes = (level: Level): boolean => level === 'for-ever' || level ==
 export const isSafe = (level: Level): boolean => level === 'only-through' || level === 'no';
 
 /**
- * The parts of a verdict (answers.ts) that determine its level. The cells of the JSON report have this shape.
+ * The parts of a verdict that determine its level. A verdict (answers.ts) lists the "ways" in which a party
+ * can gain access, each with the helpers that it needs and what the party itself `brings`. The cells of the
+ * JSON report have this shape.
  */
 export interface LeveledVerdict {
   /** Only `alone` and `not known` matter here. */
@@ -84,7 +86,7 @@ export interface LeveledVerdict {
 /** The verdicts on the material (M), on the use of the key (U), and on plaintext in transit (P). */
 export type Verdicts = Readonly<Record<'M' | 'U' | 'P', LeveledVerdict>>;
 
-/** Returns the level of one question: the worse of its verdicts now and after the next start. */
+/** Returns the level of one question: the worse of its verdicts now and after the server's next start. */
 export function levelOfVerdict(question: keyof Verdicts, verdict: LeveledVerdict): Level {
   const both = [verdict, verdict.fromNextStart ?? verdict];
   if (both.some(({ answer }) => answer === 'alone')) return question === 'M' ? 'for-ever' : 'for-now';
@@ -131,9 +133,9 @@ export const WHY_HSMS_DO_NOT_HELP =
   'AWS states that it cannot extract keys from CloudHSM’s hardware, so on AWS a custom key store is safer than an exported key. Lockholm’s HSMs are software: the administrator of their machine can extract the keys, and the administrator of the server can use any connected key store. If the keys are in a declared hardware HSM, these administrators can use the keys, but cannot extract them.';
 
 /**
- * Returns the index of the party whose next step a comparison of encryption options shows first. This is a
- * party that may read data under the default key. A government is preferred, because its next step is the
- * option that the comparison's conclusion recommends.
+ * A comparison of encryption options has a column for each party. Returns the column whose recommended step
+ * is shown first: that of a party that may read data under the default key. A government is preferred,
+ * because its next step is the option that the comparison's conclusion recommends.
  */
 export function firstConcern({ Parties, Ways: [first] }: CompareEncryptionResponse): number {
   const open = Parties.flatMap((_, column) => (isSafe(first?.Ratings[column]?.Level ?? 'no') ? [] : column));

@@ -9,6 +9,7 @@ import { OPERATOR, partyKinds } from './facts.ts';
 /** The API process. */
 export const API_PROCESS = 'front';
 export const ENGINE = 'engine';
+/** The process that stores and encrypts EBS volumes. */
 export const VOLUME_HOST = 'volume-host';
 /** The name of the volume host's process on a machine. `volumesName` names its files. */
 export const volumeHostName = (host: string): string => `${VOLUME_HOST}:${host}`;
@@ -17,6 +18,7 @@ export const volumesName = (host: string): string => `volumes:${host}`;
 export const VOLUME_KEY = 'volume-key';
 /** The content of a volume or snapshot that has no key. */
 export const UNENCRYPTED = 'unencrypted-content';
+/** The bucket in external object storage that holds the server's objects. */
 export const OBJECT_BUCKET = 'object-bucket';
 /** The backup ID of the folder `replaced`, in which `lockholm recover` leaves the previous data. */
 export const REPLACED_DATA = 'replaced';
@@ -34,13 +36,14 @@ export const OWN_CLUSTER = 'your cluster';
  */
 export const RECOVERY_FOLDER = 'recovery-folder';
 export const SEAL_FILE = 'seal-file';
-/** The remote machine from which a slot of the seal gets its key. */
+/** The remote machine that supplies the key for a slot of the seal. A slot is one way to unseal. */
 export const SEAL_SERVICE = 'seal-service';
 export const SEAL = 'seal';
 /** The name of the seal on another machine that runs HSMs. */
 export const sealAtName = (host: string): string => `seal:${host}`;
 /** The place where the seal of a remote HSM host is stored. */
 export const sealPlaceAt = (host: string): string => `${sealAtName(host)} file`;
+/** The name of a domain key, an internal key under which the server encrypts stored key material. */
 export const domainKeyName = (id: number): string => `domain-key:${id}`;
 export const isDomainKey = (secret: string): boolean => secret.startsWith('domain-key:');
 /** The role of the process `engine` on a key host. */
@@ -75,7 +78,7 @@ export const builtInParties: readonly string[] = [OPERATOR, OWNER, ...partyKinds
  */
 export const accountAliases = (id: string, name?: string): readonly string[] =>
   name && !/^(?:account )?\d{12}$/.test(name) ? [id, `account ${id}`, name] : [id, `account ${id}`];
-/** The kind of party that runs an issuer of tokens. */
+/** The kind of party that runs an OpenID Connect issuer. */
 export const IDENTITY_PROVIDER = 'identity-provider';
 const ISSUER = 'issuer ';
 /** Returns the party that stands for an issuer until a company is declared to run it. */
@@ -104,16 +107,18 @@ export const s3RootName = (account: string, root?: string): string =>
   root === undefined ? `s3-root:${account}` : `s3-root:${account}/${root}`;
 /** Keys that clients send with their requests for objects of a bucket. */
 export const customerKeysName = (bucket: string): string => `customer-keys:${bucket}`;
-/** The pseudo-key of a bucket's SSE-C objects. */
+/** The name that stands in for the KMS key of a bucket's SSE-C objects, which have none. */
 export const sseCName = (bucket: string): string => `sse-c:${bucket}`;
-/** The pseudo-key of an account's SSE-S3 objects. */
+/** The name that stands in for the KMS key of an account's SSE-S3 objects. */
 export const sseS3Name = (account: string): string => `sse-s3:${account}`;
 export const backupName = (id: string): string => `backup:${id}`;
 export const hsmName = (id: string): string => `hsm:${id}`;
-/** The name of an HSM's store, derived from the name of its process. */
+/** The name of an HSM's files, derived from the name of its process. */
 export const hsmStoreName = (process: string): string => `${process} store`;
 export const hsmBackupName = (id: string): string => `hsm-backup:${id}`;
+/** The key that encrypts an HSM cluster's files. */
 export const storageKeyName = (cluster: string): string => `storage-key:${cluster}`;
+/** The code that unlocks an HSM cluster. */
 export const unlockName = (cluster: string): string => `unlock:${cluster}`;
 /** The prefix of `lockedCopyName`. The name of the secret that decrypts the copy follows it. */
 export const LOCKED_COPY = 'locked-copy:';
@@ -121,12 +126,15 @@ export const LOCKED_COPY = 'locked-copy:';
 export const lockedCopyName = (cluster: string): string => LOCKED_COPY + unlockName(cluster);
 /**
  * Returns the name of a combined secret: a machine's recovery key together with the secret that decrypts the
- * cluster's backups. Decrypting an image of the cluster requires both.
+ * cluster's backups. Decrypting a backup of the cluster requires both.
  */
 export const recoveryKeyName = (cluster: string, host: string): string =>
   `recovery-key:${cluster} on ${host}`;
 export const administratorName = (cluster: string): string => `hsm-administrator:${cluster}`;
-/** The approvals that an export from a cluster with a quorum needs. Each administrator has a share. */
+/**
+ * The approvals that are needed to export a key from an HSM cluster that has a quorum. Each administrator has
+ * a share.
+ */
 export const approvalName = (cluster: string): string => `hsm-approval:${cluster}`;
 /** The places of a cluster's unlock code and administrator password: their folder, and any copies of it. */
 export const SECRETS_FOLDER = 'secrets-folder';

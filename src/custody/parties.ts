@@ -9,7 +9,8 @@ import type { FactIndex } from './rules/clause.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
 
 /**
- * The letters that stand for parties in a verdict. They are part of the JSON report.
+ * The letters that stand for parties in a verdict, the short answer in a cell of the report's table. They are
+ * part of the JSON report.
  *
  * - O: the operator's root or service account
  * - K: a holder of the seal
@@ -50,14 +51,15 @@ export class Parties {
   }
 
   /**
-   * Whether the party is hypothetical, like the attackers (`thief-*`). Verdicts avoid naming them as helpers.
+   * Whether the party is hypothetical, like the attackers (`thief-*`). A verdict names such parties as
+   * helpers only if there are no others.
    */
   isSupposed = (party: string): boolean => this.kind(party).startsWith('thief');
 }
 
 /**
- * Encodes the current facts about each party, without its name. Parties with equal signatures are
- * interchangeable.
+ * Returns each party's signature: an encoding of its current facts (such as "is root on that host") without
+ * its name. Past access (`ever`) is left out. Parties with equal signatures are interchangeable.
  */
 export function signatures(facts: readonly Fact[], parties: readonly string[]): ReadonlyMap<string, string> {
   const factsByParty = new Map<string, Set<string>>(parties.map((party) => [party, new Set()]));

@@ -38,4 +38,5 @@ export const prices = {
   },
 } as const satisfies Readonly<Record<string, Price>>;
 
+/** Converts the hourly price of an HSM to a yearly one. */
 export const HOURS_PER_YEAR = 8_760;

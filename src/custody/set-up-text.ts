@@ -15,8 +15,8 @@ export const jurisdictionListText = (all: readonly string[]): string =>
   all.map((law) => jurisdictionText(law as Law)).join(' and ') || 'any jurisdiction (not declared)';
 
 /**
- * Returns the jurisdictions of the operating and hosting companies. The result is empty if any of them has no
- * declared jurisdiction.
+ * Returns the jurisdictions of the operating and hosting companies. The result is empty if either company has
+ * no declared jurisdiction.
  */
 export function providerJurisdictions({ RunBy, Machine, OperatorLaws, HostLaws }: SetUp): readonly string[] {
   const lists = [

@@ -1,8 +1,8 @@
 /**
  * Computes the custody table of a key or object (the "subject") from the evaluation in evaluate-facts.ts. The
- * table has a row for each actor (one or more parties) and a column for each question: can the actor obtain
- * the key material, use the key, or see plaintext? Each cell has a verdict, which states whose help the actor
- * needs, both now and after the server's next start.
+ * table has a row for each actor (a person, a company or a group of them) and a column for each question: can
+ * the actor obtain the key material, use the key, or see plaintext? Each cell has a verdict, which states
+ * whose help the actor needs, both now and after the server's next start.
  */
 
 import type { Actor } from './actors.ts';
@@ -65,6 +65,7 @@ function verdictsFrom(
     if (judged.materials.length === 0) return { answer: 'not known' };
     const needed = partiesNeededBy(judged, all, actor, question);
     const needsHelp = needed.every(({ others }) => others.some((count) => count > 0));
+    // Question U is about using the key, and M is about obtaining its material.
     const isInDoubt = () =>
       (question === 'U' && doubtAbout(judged.world, actor.parties) !== undefined) ||
       mayHaveKept(actor, question);
@@ -77,7 +78,7 @@ function verdictsFrom(
   };
 }
 
-/** Returns the minimal sets of helpers that an actor needs (rule 23). */
+/** Returns the minimal sets of helpers that an actor needs (rule 23 in docs/internals/custody-model.md). */
 export function partiesNeededBy(
   judged: Evaluation,
   ways: Ways,
@@ -85,6 +86,7 @@ export function partiesNeededBy(
   question: Question,
 ): readonly NeededParties[] {
   const { classes, parties, lockedPlaces } = judged;
+  // For each class of interchangeable parties, whether it has a hypothetical attacker.
   const supposed = Array.from({ length: classes.size }, (_, index) =>
     classes.members(index).some(parties.isSupposed),
   );
@@ -96,6 +98,7 @@ export function partiesNeededBy(
   });
 }
 
+/** Returns a function that describes one set of helpers for the report, including who would notice. */
 const toWay =
   (judged: Evaluation, actor: Actor, coalition: Coalition, question: Question, detect: DetectionOf) =>
   ({ others, brings, place }: NeededParties): Way => {
@@ -120,7 +123,10 @@ function needOf({ classes, parties }: Evaluation, actor: Actor, count: number, i
   return { letter: parties.letter(first), count, of };
 }
 
-/** Returns the approvals that the actor lacks, if it and its helpers form a quorum that may approve a use. */
+/**
+ * Returns the approvals that the actor lacks, if the actor and its helpers form a quorum that may approve a
+ * use of the key.
+ */
 function approvalsOf(
   { world }: Evaluation,
   actor: Actor,

@@ -1,6 +1,7 @@
 /**
- * Groups the keys and objects ("subjects") of a custody report whose facts differ only in names, audit log
- * entries and times. Such subjects have the same verdicts, so each group is evaluated once.
+ * Groups the keys and objects ("subjects") of a custody report whose facts (the inputs of the custody rules)
+ * differ only in names, audit log entries and times. Such subjects get the same answers, so each group is
+ * evaluated once.
  */
 import { createHash } from 'node:crypto';
 import type { Subject } from './evaluate-facts.ts';
@@ -8,8 +9,8 @@ import { type Fact, factsOfKind } from './facts.ts';
 import { encryptedCopyName } from './names.ts';
 
 /**
- * The kinds of fact that differ for each key and are left out of the hash. Past exposures (`ever`) are hashed
- * separately, without their times.
+ * The kinds of fact that differ for each key and are left out of the hash. The records of who could once copy
+ * the material (`ever`) are hashed separately, without their times.
  */
 const history = new Set<Fact['fact']>(['ever', 'handed']);
 
@@ -28,6 +29,7 @@ export function verdictGroupOf(facts: readonly Fact[], subject: Subject): string
   return hash.digest('hex').slice(0, DIGITS);
 }
 
+/** The length of the hash, in hexadecimal digits. */
 const DIGITS = 16;
 
 /**

@@ -12,7 +12,9 @@ export class Classes {
   readonly #members: readonly (readonly string[])[];
   readonly #classOf: ReadonlyMap<string, number>;
 
-  /** Parties with an equal signature are interchangeable. */
+  /**
+   * `signatures` maps each party to an encoding of its facts. Parties with equal signatures share a class.
+   */
   constructor(signatures: ReadonlyMap<string, string>) {
     const parties = [...signatures.keys()].sort();
     const groups = Map.groupBy(parties, (party) => signatures.get(party));
@@ -74,7 +76,7 @@ function covers(larger: Coalition, smaller: Coalition): boolean {
   return true;
 }
 
-/** The smallest coalition that covers both. */
+/** Returns the smallest coalition that contains both `a` and `b`. */
 export const union = (a: Coalition, b: Coalition): Coalition =>
   a.map((count, index) => Math.max(count, b[index] ?? 0));
 
@@ -88,7 +90,10 @@ function compareMembers(a: Coalition, b: Coalition): number {
   return index === -1 ? 0 : (b[index] ?? 0) - (a[index] ?? 0);
 }
 
-/** Returns the coalitions that cover no other one, smallest first, in a deterministic order. */
+/**
+ * Returns the coalitions that contain no other coalition of the list, smallest first, in a deterministic
+ * order.
+ */
 export function minimalCoalitions(coalitions: readonly Coalition[]): readonly Coalition[] {
   if (coalitions.length < 2) return coalitions;
   const kept: { readonly coalition: Coalition; readonly size: number }[] = [];
@@ -100,6 +105,6 @@ export function minimalCoalitions(coalitions: readonly Coalition[]): readonly Co
     .map(({ coalition }) => coalition);
 }
 
-/** Whether the coalition covers at least one of `among`. */
+/** Whether the coalition contains at least one coalition of `among`. */
 export const coversAny = (coalition: Coalition, among: readonly Coalition[]): boolean =>
   among.some((smaller) => covers(coalition, smaller));

@@ -5,9 +5,10 @@
  *
  * Trying every group would take exponential time, and the clauses can form cycles. So the solver starts with
  * one atom for each party, which holds for that party alone, and applies the clauses until nothing changes.
- * The result is the least fixpoint. A clause gives its head every union of one coalition from each atom of
- * its body. Coalitions that contain a smaller one are dropped. If the coalitions of an atom change, the
- * clauses that use it are queued again.
+ * The result is the least fixpoint. A clause has a conclusion (its head) and premises (its body). To apply
+ * it, the solver picks one coalition for each premise, in every possible combination, and adds the union of
+ * the picks to the conclusion. Coalitions that contain a smaller one are dropped. If the coalitions of an
+ * atom change, the clauses that use it are queued again.
  *
  * For example, if Ann can read a backup, and Bob or Cem has the seal, then the key in that backup can be
  * obtained by {Ann, Bob} and by {Ann, Cem}.
@@ -30,13 +31,15 @@ export class TooManyWays extends Error {
  * coalitions would understate the risk.
  */
 const MAX_DERIVATIONS = 2000;
+/** The maximum number of candidate coalitions in one step of applying a clause. */
 const MAX_PAIRS = 100_000;
 
 /** The minimal coalitions for which each atom holds. A missing atom holds for none. */
 export type Ways = ReadonlyMap<Atom, readonly Coalition[]>;
 
 /**
- * Solves the clauses with a worklist. `parties` must include every party that they name. Throws TooManyWays.
+ * Solves the clauses with a worklist. `parties` must include every party that the clauses name. Throws
+ * TooManyWays.
  */
 export function leastFixpoint(
   clauses: readonly Clause[],
@@ -70,6 +73,7 @@ export function dependentsOf(clauses: readonly Clause[]): ReadonlyMap<Atom, read
   return dependents;
 }
 
+/** Returns the minimal coalitions that satisfy all premises of the clause, given the results so far. */
 function conclude(clause: Clause, ways: Ways, classes: Classes): readonly Coalition[] {
   const { atLeast, body } = clause;
   const parts = body.map((atom) => ways.get(atom) ?? []);

@@ -6,7 +6,8 @@ import { jurisdictionsOverlap, type Law, parseJurisdiction } from '../jurisdicti
 import type { FactIndex } from './clause.ts';
 
 /**
- * Returns the parties whose jurisdiction overlaps the one in `name`, and those that have none.
+ * Returns the parties whose jurisdiction overlaps the jurisdiction `name`, and the parties with no declared
+ * jurisdiction. `world` has the facts about the system.
  *
  * Earlier versions accepted any text as a jurisdiction. A party with such an invalid text is subject to every
  * jurisdiction. If `name` itself is invalid, parties with only valid jurisdictions are not returned.

@@ -2,10 +2,10 @@
  * The building blocks of the custody rules, which derive what a coalition (a group of people, companies or
  * roles) can do from facts about the system.
  *
- * An atom is a statement about a coalition, such as "has the secret X". A rule turns facts into clauses
- * without variables. A clause's head atom holds for a coalition if every atom in its body does. Rules negate
- * only facts, never atoms, so one least fixpoint is enough. (`unknown` is negated too, but is derived from
- * facts alone.)
+ * An atom is a statement about a coalition, such as "has the secret X". A rule turns facts into clauses. A
+ * clause has a conclusion (its head), which holds for a coalition if all its premises (its body) do. A rule
+ * may depend on the absence of a fact, but never on the absence of an atom, so applying the clauses until
+ * nothing changes finds every conclusion.
  */
 import type { Fact, FactName, FactOf, Facts } from '../facts.ts';
 
@@ -22,7 +22,7 @@ export const at = atom('at');
 export const inside = atom('inside');
 /** The coalition can connect to the process. */
 export const reach = atom('reach');
-/** The coalition can read the place. */
+/** The coalition can read the storage place, such as a folder or a backup. */
 export const reads = atom('reads');
 /** The coalition has the secret. */
 export const has = atom('has');
@@ -59,7 +59,7 @@ export const ruleNumbers = {
 } as const;
 
 export interface Clause {
-  /** One of `ruleNumbers`; 0 for the definition of `reach`. */
+  /** One of `ruleNumbers`; 0 for a mere definition, such as that of `reach`. */
   readonly rule: number;
   readonly head: Atom;
   readonly body: readonly Atom[];
@@ -71,6 +71,7 @@ export interface Clause {
 
 export type Rule = (world: FactIndex) => readonly Clause[];
 
+/** A process that accepts calls, if the premises in `body` hold. */
 interface Answering {
   readonly process: string;
   readonly body: readonly Atom[];
@@ -97,8 +98,8 @@ export class FactIndex {
   }
 
   /**
-   * Returns the processes that accept calls. A running process always does. A locked one does if the
-   * coalition has a secret that unlocks it.
+   * Returns the processes that accept calls. A running process always accepts them. A locked process accepts
+   * them if the coalition has a secret that unlocks it.
    */
   answering(): readonly Answering[] {
     const locked = this.each('proc').filter(({ state }) => state === 'locked');

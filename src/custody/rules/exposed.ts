@@ -1,14 +1,14 @@
 /**
- * Custody rule 22 (docs/internals/custody-model.md): a party that could once copy key material stays on
- * record.
+ * Custody rule 22 (docs/internals/custody-model.md): the report keeps listing a party (a person, company or
+ * role) that could once copy key material.
  */
 import type { FactOf } from '../facts.ts';
 import type { FactIndex } from './clause.ts';
 
 /**
- * Returns the exposures of these materials: who could have copied them, and when. An exposure is never
- * retracted. Deleting the material, or changing the host, provider, mode, lock or seal, protects only
- * material that is generated afterwards. ../kept-secrets.ts applies the exposures to verdicts.
+ * Returns the exposures (`ever` facts) of these key materials: who could have copied them, and when. An
+ * exposure is never retracted. Deleting the material, or changing how it is hosted or protected, helps only
+ * material that is generated afterwards. ../kept-secrets.ts applies the exposures to the report's answers.
  */
 export const exposuresOfMaterials = (
   world: FactIndex,

@@ -1,6 +1,7 @@
 /**
- * The custody rules that derive which secrets a coalition (a group of parties) can obtain. The numbers are
- * those in docs/internals/custody-model.md, and clause.ts explains the building blocks.
+ * The custody rules that derive which secrets a coalition (a group of people, companies or roles) can obtain.
+ * A rule turns facts about the system (`world`) into clauses, each of which concludes its `head` from the
+ * premises in its `body`. The rule numbers are those in docs/internals/custody-model.md.
  */
 
 import { CLEAR, type FactOf } from '../facts.ts';
@@ -38,7 +39,7 @@ export const memoryRevealsSecret: Rule = (world) =>
     facts: [mem],
   }));
 
-/** Rule 9: a coalition that can read a place has the secrets that are stored there in plaintext. */
+/** Rule 9: a coalition that can read a storage place has the secrets that are stored there in plaintext. */
 export const clearCopyRevealsSecret: Rule = (world) =>
   stillStored(world)
     .filter(({ under }) => under === CLEAR)
@@ -49,7 +50,10 @@ export const clearCopyRevealsSecret: Rule = (world) =>
       facts: [stored],
     }));
 
-/** Rule 10: a coalition has a stored secret if it can read the place and has the secret that encrypts it. */
+/**
+ * Rule 10: a coalition has a stored secret if it can read the place and has the secret that encrypts the
+ * stored copy.
+ */
 export const lockedCopyRevealsSecret: Rule = (world) =>
   stillStored(world)
     .filter(({ under }) => under !== CLEAR)

@@ -1,7 +1,9 @@
 /**
- * The custody rules that derive which hosts and processes a coalition (a group of parties) controls or can
- * connect to. The numbers are those in docs/internals/custody-model.md, and clause.ts explains the building
- * blocks.
+ * The custody rules that derive which hosts and processes a coalition (a group of people, companies or roles)
+ * controls or can connect to. The rule numbers are those in docs/internals/custody-model.md.
+ *
+ * Each rule reads facts about the system from `world`, and returns clauses: a conclusion (`head`) with its
+ * premises (`body`). `at` means "controls the host", and `inside` means "can read the process's memory".
  */
 import { at, inside, joined, member, type Rule, reach, ruleNumbers } from './clause.ts';
 

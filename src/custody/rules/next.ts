@@ -1,6 +1,9 @@
 /**
- * Custody rule 18 (docs/internals/custody-model.md): a coalition (a group of parties) that can replace the
- * software of a process gets that process's secrets at its next start or unlock.
+ * Custody rule 18 (docs/internals/custody-model.md): a coalition (a group of people, companies or roles) that
+ * can replace the software of a process gets that process's secrets at its next start or unlock.
+ *
+ * The rules below return clauses, each a conclusion (`head`) with its premises (`body`), for the facts about
+ * the system in `world`.
  */
 import { TENANT } from '../facts.ts';
 import { has, joined, member, next, pass, type Rule, ruleNumbers, use } from './clause.ts';
@@ -27,12 +30,14 @@ const choosesBuild: Rule = (world) => {
 
 /**
  * A party that controls the host of a locked HSM can impersonate the HSM at the next unlock, because a locked
- * software HSM has no secret that its host lacks. Attackers (`thief-*`) are assumed to be gone by then.
+ * software HSM has no secret that its host lacks. Hypothetical attackers (`thief-*`) are assumed to be gone
+ * by then.
  */
 const replacesLockedHsm: Rule = (world) => {
   const thieves = new Set(
     world.each('party').flatMap(({ party, kind }) => (kind.startsWith('thief') ? [party] : [])),
   );
+  // The parties that control a host or an operating system user.
   const there = [
     ...world.each('root'),
     ...world

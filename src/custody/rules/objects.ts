@@ -1,6 +1,9 @@
 /**
  * Custody rule 24 (docs/internals/custody-model.md): which key materials count when a key or an object is
  * evaluated.
+ *
+ * The functions read the report's facts about the system (`world`). A key has several materials after a
+ * rotation.
  */
 import type { FactIndex } from './clause.ts';
 

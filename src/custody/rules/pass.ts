@@ -1,6 +1,7 @@
 /**
- * The custody rules that derive when a coalition (a group of parties) sees plaintext without using a key. The
- * numbers are those in docs/internals/custody-model.md.
+ * The custody rules that derive when a coalition (a group of people, companies or roles) sees plaintext
+ * without using a key. Each clause that a rule returns has a conclusion (`head`) and its premises (`body`).
+ * The rule numbers are those in docs/internals/custody-model.md.
  */
 import { inside, member, pass, type Rule, ruleNumbers } from './clause.ts';
 

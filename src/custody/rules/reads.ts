@@ -1,6 +1,7 @@
 /**
  * The custody rules that derive which storage places, such as folders and backups, a coalition (a group of
- * parties) can read. The numbers are those in docs/internals/custody-model.md.
+ * people, companies or roles) can read. A rule returns clauses, whose conclusion (`head`) follows from their
+ * premises (`body`). The rule numbers are those in docs/internals/custody-model.md.
  */
 import { at, has, joined, member, type Rule, reads, ruleNumbers } from './clause.ts';
 
@@ -23,8 +24,8 @@ export const credentialReadsPlace: Rule = (world) =>
   }));
 
 /**
- * Rule 6: a coalition can read a place if it controls the host, or includes the hosting provider. Sealed
- * memory does not protect disks from the provider.
+ * Rule 6: a coalition can read a place if it controls the host, or includes the hosting provider.
+ * Confidential ("sealed") memory does not protect disks from the provider.
  */
 export const hostReadsPlace: Rule = (world) => [
   ...world.each('place').flatMap((place) =>

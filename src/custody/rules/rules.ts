@@ -1,6 +1,7 @@
 /**
  * The complete set of custody rules. Each rule turns facts about the system into clauses, which state what a
- * coalition (a group of parties) can do. docs/internals/custody-model.md explains each rule.
+ * coalition (a group of people, companies or roles) can do. docs/internals/custody-model.md explains each
+ * rule.
  */
 import type { Clause, FactIndex } from './clause.ts';
 import {
@@ -24,6 +25,7 @@ import { credentialReadsPlace, hostReadsPlace, readerReadsPlace } from './reads.
 import { unknownPartyHasMaterial } from './unknown.ts';
 import { approvalAllowsUse, credentialAllowsUse, materialAllowsUse, processAllowsUse } from './use.ts';
 
+/** The rules for the software that is running now. */
 const now = [
   ...[
     rootControlsHost,
@@ -55,6 +57,6 @@ const now = [
 /** Returns the clauses for what a coalition can do now. */
 export const clausesNow = (world: FactIndex): readonly Clause[] => now.flatMap((rule) => rule(world));
 
-/** Like `clausesNow`, plus what a coalition gains by controlling the next start of a process. */
+/** Like `clausesNow`, plus what a coalition gains by replacing a process's software before its next start. */
 export const clausesFromNextStart = (world: FactIndex): readonly Clause[] =>
   [...now, controlsNextStart, nextStartRevealsMemory].flatMap((rule) => rule(world));

@@ -1,7 +1,7 @@
 /**
  * The custody rules about uncertainty and destruction: key material that an unknown party may have, material
- * that no longer exists, and access that cannot be ruled out. The numbers are those in
- * docs/internals/custody-model.md.
+ * that no longer exists, and access that cannot be ruled out. A party is a person, company or role, and
+ * `world` has the facts about the system. The rule numbers are those in docs/internals/custody-model.md.
  */
 
 import type { FactOf } from '../facts.ts';
@@ -11,7 +11,10 @@ import { type FactIndex, has, member, type Rule, ruleNumbers } from './clause.ts
 /** The party that may hold material of unknown origin. */
 export const UNKNOWN_PARTY = 'somebody unknown';
 
-/** Rule 20: whether the material has been outside the server, and no sole holder of that copy is declared. */
+/**
+ * Rule 20: whether the material has been outside the server, and the operator has not declared who has the
+ * only outside copy.
+ */
 export const hasUnknownOrigin = (world: FactIndex, material: string): boolean =>
   world.each('came').some((came) => came.material === material && came.from === 'outside') &&
   !world.each('sole').some((sole) => sole.material === material);
@@ -33,8 +36,8 @@ export const unknownPartyHasMaterial: Rule = (world) =>
     }));
 
 /**
- * Rule 26: returns the first `unproven` fact about any of these parties. With such a fact, the verdict on
- * their use of the key is at best `not known`.
+ * Rule 26: returns the first `unproven` fact about any of these parties. Such a fact means that their access
+ * cannot be ruled out, so the answer about their use of the key is at best `not known`.
  */
 export const doubtAbout = (world: FactIndex, parties: readonly string[]): FactOf<'unproven'> | undefined =>
   world.each('unproven').find(({ party }) => party === ANYBODY || parties.includes(party));

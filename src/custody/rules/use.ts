@@ -1,6 +1,7 @@
 /**
- * The custody rules that derive which keys a coalition (a group of parties) can use. The numbers are those in
- * docs/internals/custody-model.md, and clause.ts explains the building blocks.
+ * The custody rules that derive which keys a coalition (a group of people, companies or roles) can use. From
+ * the facts about the system (`world`), each rule builds clauses: a conclusion (`head`) and its premises
+ * (`body`). The rule numbers are those in docs/internals/custody-model.md.
  */
 import { has, inside, joined, member, type Rule, reach, ruleNumbers, use } from './clause.ts';
 

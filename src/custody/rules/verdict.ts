@@ -5,6 +5,10 @@
  * The result also states what the actor contributes. One contribution is a "locked copy": an encrypted secret
  * in a place that the actor can read. To detect this, each atom (a statement such as `has(m)`) gets a variant
  * that holds only if its derivation decrypts, or "opens", a copy in that place.
+ *
+ * A coalition is also a group of parties, stored as a member count for each class of interchangeable parties.
+ * A clause derives an atom (its `head`) from other atoms (its `body`), and `ways` has the minimal coalitions
+ * for which each atom holds.
  */
 import { type Coalition, coversAny, difference, minimalCoalitions } from '../evaluate/coalition.ts';
 import { dependentsOf, type Ways } from '../evaluate/fixpoint.ts';
@@ -49,12 +53,13 @@ export interface Asked {
   /** The places that contain an encrypted secret. */
   readonly lockedPlaces: readonly string[];
   /**
-   * Whether a verdict should name these helpers. Hypothetical attackers are named only if there are no
+   * Whether the result may name these helpers. Hypothetical attackers are named only if there are no
    * others.
    */
   readonly others: (others: Coalition) => boolean;
 }
 
+/** One minimal set of helpers (`others`). */
 export interface NeededParties {
   readonly others: Coalition;
   /** The actor's contribution. */
@@ -91,8 +96,8 @@ function contributing(ways: Ways, asked: Asked, allowed: Asked['others']): reado
 }
 
 /**
- * Returns the coalitions that succeed without the actor. It may hold an encrypted copy, but they do not need
- * it.
+ * Returns the coalitions that succeed without the actor. The actor may hold an encrypted copy, but those
+ * coalitions do not need it.
  */
 function withoutPart(ways: Ways, asked: Asked, allowed: Asked['others']): readonly NeededParties[] {
   const readablePlace = asked.lockedPlaces.find(
@@ -107,6 +112,7 @@ function withoutPart(ways: Ways, asked: Asked, allowed: Asked['others']): readon
     );
 }
 
+/** Returns the sets of helpers that can decrypt a copy which the actor can read and they cannot. */
 function openedBy(ways: Ways, { goal, actor, lockedPlaces }: Asked): readonly NeededParties[] {
   return lockedPlaces.flatMap((place) => {
     const readers = ways.get(reads(place)) ?? [];

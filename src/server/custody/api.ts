@@ -17,10 +17,11 @@ import { type ExplainedPath, Reporter } from './report/reporter.ts';
 import { signPage } from './report/signed.ts';
 import { withSetUp } from './simulate/api-set-up.ts';
 
-/** Subjects per page. Equivalent subjects of a page are evaluated only once. */
+/** Subjects per page. Within a page, subjects that are protected identically share one evaluation. */
 export const PAGE = 200;
 /**
- * Matches the random prefix of a pagination cursor. The prefix ties each signed page to the page before it.
+ * Matches the random prefix of a pagination cursor. The signatures of two consecutive pages both cover the
+ * cursor, so the prefix prevents mixing pages from different reports.
  */
 const CURSOR_NONCE = /^[0-9a-f-]{36}:/;
 
@@ -34,6 +35,7 @@ export type SharedApi = Pick<
 /** Returns the operations. `sources` is either the operator's view of the server, or one tenant's. */
 export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedApi {
   const { tree, viewer: account } = sources;
+  // With `isStopped`, the question is answered as if the server were stopped.
   const asked = (isStopped: boolean, given = reporter) => (isStopped ? given.whenStopped() : given);
   return {
     async AskCustody({ Who, Subject, Stopped = false, WhatIf = [], SetUp, WithDiagrams = false }) {

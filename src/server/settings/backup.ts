@@ -1,6 +1,10 @@
 /**
- * The settings of the backup, and of the scrub that repairs damage from the backup:
- * docs/operations/backup-and-restore.md.
+ * Defines the settings of the backup, and of the scrub, a background check that finds damaged data and
+ * repairs it from the backup. See docs/operations/backup-and-restore.md.
+ *
+ * Each `row` defines one setting. `needsApproval` says whether a change needs multi-party approval, and
+ * `isShared` whether all nodes use one value. `ifOutdated` is the effect of restoring the server with an old
+ * value.
  */
 
 import { proxiesIn } from '../../base/net/proxy.ts';
@@ -140,7 +144,7 @@ export const backupRows: readonly SettingRow[] = [
   }),
 ];
 
-/** Returns what is wrong with these settings together. */
+/** Returns a message for each invalid combination of these settings. */
 export function backupSettingProblems({
   backup,
   backupEndpoint,
@@ -156,7 +160,9 @@ export function backupSettingProblems({
     : [];
 }
 
-/** Returns undefined unless the repository is in a bucket. */
+/**
+ * Returns the connection settings of the backup repository's bucket, or undefined if it is not in a bucket.
+ */
 export function backupBucket(settings: Settings): BucketSettings | undefined {
   const {
     backup: url,

@@ -4,6 +4,7 @@ import { isBucketUrl, isStoreRegion, parseBucketUrl, parseEndpoint } from '../pl
 import { optionalPath, type Parser } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 
+/** Runs a parser, and converts its error to NotAllowed, the error for an invalid setting. */
 function allowed<T>(parse: () => T): T {
   try {
     return parse();
@@ -12,11 +13,14 @@ function allowed<T>(parse: () => T): T {
   }
 }
 
-/** Like `optionalPath`, but returns an `s3://` URL in its canonical form. */
+/**
+ * Parses a folder or an `s3://` URL. Returns an absolute path, the canonical URL, or null for an empty
+ * string.
+ */
 export const optionalFolderOrBucket: Parser<string | null> = (raw, folder) =>
   isBucketUrl(String(raw)) ? allowed(() => parseBucketUrl(String(raw)).url) : optionalPath(raw, folder);
 
-/** Returns the origin of a store, or null for an empty string. */
+/** Returns the origin of an S3 endpoint, or null for an empty string. */
 export const optionalEndpoint: Parser<string | null> = (raw) =>
   raw === '' ? null : allowed(() => parseEndpoint(String(raw)));
 

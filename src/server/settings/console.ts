@@ -1,4 +1,7 @@
-/** The settings of the console. */
+/**
+ * Defines the settings of the web console, one `row` each. In a row, `ifOutdated` rates the effect of
+ * restoring the server with an old value, and `isShared` is set if all nodes must use the same value.
+ */
 
 import { isIP } from 'node:net';
 import { isLoopback } from '../../base/net/loopback.ts';
@@ -49,8 +52,8 @@ export const consoleRows: readonly SettingRow[] = [
 ];
 
 /**
- * Returns the host of the API's listener or the console's, whichever reaches further. Both carry objects and
- * secrets.
+ * Returns the host of the API's listener or the console's, preferring a host that is not loopback. Both
+ * listeners carry objects and secrets.
  */
 export const widestHost = ({ listen, consoleListen }: Pick<Settings, 'listen' | 'consoleListen'>): string =>
   isLoopback(listen.host) && consoleListen !== null && consoleListen !== 'off'
@@ -68,8 +71,8 @@ export function consoleProblems(settings: Settings): readonly string[] {
       settings.consoleUrl === null &&
       'console-listen: beyond loopback the console needs TLS: set tls-cert and tls-key, or tls auto. ' +
         'Behind a TLS proxy or a forwarded port, set console-url to the address that browsers use',
-    // Links would begin with this name, which may lead a browser to another machine. Custodians approve only
-    // console-url.
+    // A host name also needs console-url. Sign-in links would otherwise use that name, which may resolve to
+    // another machine, and only console-url is subject to multi-party approval.
     isRemote &&
       isIP(address.host) === 0 &&
       settings.consoleUrl === null &&

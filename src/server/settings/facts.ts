@@ -1,7 +1,7 @@
 /**
  * Parses the setting `facts`: statements about the outside world that the server cannot observe, such as
- * which party is under which jurisdiction, who has root on which host, and who holds which secret. The
- * custody report relies on them, and names who declared each and when.
+ * which person or company (a "party") is under which jurisdiction, who has root on which host, and who holds
+ * which secret. The custody report relies on them, and names who declared each and when.
  */
 import { parse } from 'yaml';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
@@ -17,7 +17,7 @@ export interface DeclaredFact {
   readonly declaredAt: string;
 }
 
-/** The arguments of each fact, in order. A trailing `?` marks an optional one. */
+/** The arguments of each fact, in order. A trailing `?` marks an optional argument. */
 const declarable = {
   party: ['party', 'kind', 'owner'],
   law: ['party', 'law'],
@@ -54,6 +54,7 @@ const names = Object.keys(declarable) as readonly FactName[];
  * approval is using keys.
  */
 const words: Readonly<Record<string, readonly string[]>> = { mode: ['auto', 'tenant'], act: ['use'] };
+/** The arguments that are positive integers. */
 const counts: readonly string[] = ['k', 'days'];
 const MAX_GROUP = 1_000;
 const ISO =
@@ -62,7 +63,9 @@ const MAX_TEXT = 500;
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Parses a list of facts, or a string that contains one in YAML, as the environment variable does. */
+/**
+ * Parses a list of facts, or a string that contains such a list in YAML, as the environment variable does.
+ */
 export const declaredFacts: Parser<readonly DeclaredFact[]> = (raw) => {
   const list = typeof raw === 'string' ? parsedText(raw) : raw;
   if (!Array.isArray(list))

@@ -1,4 +1,9 @@
-/** The settings that specify where HSMs run: docs/deployment/hosts.md. */
+/**
+ * Defines the settings that specify where HSMs run (docs/deployment/hosts.md).
+ *
+ * Each `row` is one setting. Those with `isFormer` have been replaced by the setting `machines`, but are
+ * still accepted. `ifOutdated` says what happens if a restore uses an old value.
+ */
 
 import { join } from 'node:path';
 import { parseRegion } from '../../base/ids.ts';
@@ -106,7 +111,7 @@ export const hsmHostRows: readonly SettingRow[] = [
 export const remoteHsmHosts = ({ hsmHost, hsmHostKey, hsmHosts }: Settings): readonly HsmHostSetting[] =>
   hsmHost === null ? hsmHosts : [{ address: hsmHost, key: hsmHostKey }, ...hsmHosts];
 
-/** Refuses hosts that compete for the same HSMs. */
+/** Returns an error message for each address, or availability zone of an account, that two hosts share. */
 export function hsmHostProblems(settings: Settings): readonly string[] {
   const uses = remoteHsmHosts(settings).flatMap(({ address, zones = ['all other zones'], account }) => [
     `at ${address.host}:${address.port}`,

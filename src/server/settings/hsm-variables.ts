@@ -1,4 +1,7 @@
-/** Environment variables of `lockholm hsm`. The server needs them because it refuses unknown variables. */
+/**
+ * Environment variables of `lockholm hsm`. The server must know their names, because it refuses to start if
+ * an unknown `LOCKHOLM_` variable is set.
+ */
 export const HSM_ADDRESSES = 'LOCKHOLM_HSM';
 export const HSM_CLUSTER_ID = 'LOCKHOLM_HSM_CLUSTER_ID';
 export const HSM_TRUST_ANCHOR = 'LOCKHOLM_HSM_TRUST_ANCHOR';

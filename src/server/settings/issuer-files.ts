@@ -1,7 +1,9 @@
 /**
- * The settings for OIDC issuers, including `web-identity-keys` (docs/identity/workload-identity.md). The
- * content of that setting's files becomes part of the setting's value. So all nodes use the same keys, and
- * custodians approve the keys and not just a path.
+ * The settings for OIDC issuers, including `web-identity-keys` (docs/identity/workload-identity.md). That
+ * setting names files with the issuers' signing keys, and their content becomes part of the setting's value.
+ * So all nodes use the same keys, and multi-party approval covers the keys and not just a path.
+ *
+ * Each `row` defines one setting. Its `ifOutdated` rates the risk of restoring the server with an old value.
  */
 
 import { createPublicKey, type webcrypto } from 'node:crypto';
@@ -14,7 +16,7 @@ import { NotAllowed, SettingsError } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
 
-/** The content is stored in rows that every node reads. One key has about 500 bytes. */
+/** The maximum size of a key file, whose content is stored in the database. One key has about 500 bytes. */
 const MAX_BYTES = 32 * 1024;
 const MIN_RSA_BITS = 2048;
 
@@ -34,7 +36,10 @@ const party: Parser<string> = (raw) => {
   throw new NotAllowed('a name from the declared facts');
 };
 
-/** Parses the list, and reads no file: a restore loads the settings before it has put their files back. */
+/**
+ * Parses `web-identity-keys` without reading the files, because a restore loads the settings before it has
+ * put the files back.
+ */
 const issuerFiles: Parser<readonly IssuerFile[]> = records(
   {
     noun: 'an item',
@@ -77,7 +82,7 @@ export const issuerRows: readonly SettingRow[] = [
 
 /**
  * Refuses a second source of keys for one issuer in one account. A trust policy could not distinguish the
- * two, so the pods of one cluster would get the roles of the other.
+ * two, so the pods of one Kubernetes cluster would get the roles of the other.
  */
 export function issuerFileProblems({ webIdentityKeys, webIdentityIssuers }: Settings): readonly string[] {
   const fetched = webIdentityIssuers.map(providerName);
@@ -95,7 +100,10 @@ export function issuerFileProblems({ webIdentityKeys, webIdentityIssuers }: Sett
   ];
 }
 
-/** Returns the settings with the content of each file. Throws SettingsError if one is not a set of keys. */
+/**
+ * Returns the settings with the content of each file. Throws SettingsError if a file is not a JSON Web Key
+ * Set.
+ */
 export function withIssuerKeys(settings: Settings): Settings {
   const webIdentityKeys = settings.webIdentityKeys.map((each) => {
     try {
@@ -121,8 +129,8 @@ function readKeySet(file: string): string {
 }
 
 /**
- * Parses a key set, or returns undefined. The message of a syntax error would quote the file, which may be a
- * secret that was named by mistake.
+ * Parses a key set, or returns undefined. A syntax error is discarded, because its message would quote the
+ * file, which may be a secret that was named by mistake.
  */
 function keysIn(content: string): unknown {
   try {

@@ -1,4 +1,10 @@
-/** The settings of a key host and of its servers: docs/deployment/key-host.md. */
+/**
+ * Defines the settings of a key host (a separate machine that holds the seal and the root key) and of the
+ * servers that use it. See docs/deployment/key-host.md.
+ *
+ * The setting `machines` has replaced these settings (`isFormer`), but they are still accepted. `ifOutdated`
+ * is the effect of an old value on a restore.
+ */
 import { join } from 'node:path';
 import { listenAddress, networks, path } from './parsers.ts';
 import { row, type SettingRow } from './row.ts';
@@ -11,7 +17,7 @@ export const keyHostRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
-    // No approval is needed: like another seal, another key host cannot decrypt the data.
+    // A change needs no multi-party approval, because a different key host cannot decrypt the data.
     needsApproval: false,
     isShared: false,
     ifOutdated: 'fails',
@@ -40,7 +46,7 @@ export const keyHostRows: readonly SettingRow[] = [
   }),
 ];
 
-/** Returns what is wrong with these settings together. */
+/** Returns an error message if a server has both a key host and a seal of its own. */
 export function keyHostProblems({
   keyHost,
   data,

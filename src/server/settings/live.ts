@@ -24,7 +24,7 @@ export type Reloaded =
 
 /** Holds the API process's current settings as one frozen value, which a reload replaces as a whole. */
 export class LiveSettings {
-  /** Called with each new value. A reload is complete when it resolves. */
+  /** Called with each new value. A reload is complete when the returned promise resolves. */
   onChange: (settings: Settings) => Promise<void> = () => Promise.resolve();
   #current: Settings;
   #own: Settings;
@@ -33,7 +33,9 @@ export class LiveSettings {
   readonly #request: () => void;
   #waiting: PromiseWithResolvers<Reloaded>[] = [];
 
-  /** `request` requests a reload from the supervisor, whose result is passed to `take`. */
+  /**
+   * `request` asks the supervisor to reload the settings. The supervisor's result must be passed to `take`.
+   */
   constructor(settings: Settings, request: () => void) {
     this.#current = settings;
     this.#own = settings;
@@ -44,28 +46,32 @@ export class LiveSettings {
     return this.#current;
   }
 
-  /** The settings as the operator gave them, without overrides. */
+  /**
+   * The settings as the operator gave them, including the values that all nodes share, but without
+   * `override`.
+   */
   get given(): Settings {
     return { ...this.#own, ...this.#shared };
   }
 
-  /** The settings as this process read them, without those that nodes share. */
+  /** The settings as this process read them, before the values that all nodes share are applied. */
   get own(): Settings {
     return this.#own;
   }
 
-  /** Replaces some of the given values by those of all nodes. */
+  /** Applies the values that all nodes of a high-availability cluster share, in place of this node's own. */
   share(values: Partial<Settings>): void {
     this.#shared = values;
     this.override(this.#overrides);
   }
 
-  /** Fixes the values of some settings, also against later reloads. */
+  /** Forces some settings to these values, even across later reloads. */
   override(values: Partial<Settings>): void {
     this.#overrides = values;
     this.#current = freezeSettings({ ...this.given, ...values });
   }
 
+  /** Requests a reload, and resolves with its result. */
   reload(): Promise<Reloaded> {
     const waiting = Promise.withResolvers<Reloaded>();
     this.#waiting.push(waiting);
@@ -73,6 +79,9 @@ export class LiveSettings {
     return waiting.promise;
   }
 
+  /**
+   * Applies the supervisor's result of a reload, and passes the outcome to the waiting callers of `reload`.
+   */
   async take(reloaded: Reloaded, log: Log): Promise<void> {
     const waiting = this.#waiting;
     this.#waiting = [];

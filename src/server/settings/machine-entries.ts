@@ -1,4 +1,7 @@
-/** The entries of the setting `machines`, as they are written. machines.ts parses them. */
+/**
+ * Converts parsed settings back to entries of the setting `machines`, as they appear in the configuration
+ * file. That setting lists the other machines that this one works with. machines.ts parses the entries.
+ */
 
 import { addressText } from '../../keys/hsm/client/address.ts';
 import type { KindName } from '../platform/machines/names.ts';
@@ -15,15 +18,18 @@ export interface HostEntry {
   readonly zones?: readonly string[];
   readonly account?: string;
   readonly 'peer-address'?: string;
+  /** Set if this host replaces the server's own HSMs. */
   readonly exclusive?: true;
 }
 
-/** A machine's entry for its servers. See `ServersSetting`. */
+/** On a key, HSM or volume host, the entry that describes the servers that use it. */
 interface ServerEntry {
   readonly kind: 'server';
+  /** The addresses and networks from which servers may connect. */
   readonly allow?: readonly string[];
   /** The path at which a key host keeps its pre-shared key. */
   readonly key?: string;
+  /** On a tenant's HSM host, the AWS profile of the account to which the host adds itself. */
   readonly profile?: string;
   readonly zones?: readonly string[];
   readonly address?: string;
@@ -43,7 +49,10 @@ const hostEntry = (
   ...(peerAddress && { 'peer-address': addressText(peerAddress) }),
 });
 
-/** Returns the hosts that a server's settings name, in whichever form they were written. */
+/**
+ * Returns the hosts that a server's settings name, whether in `machines` or in the older settings that it
+ * replaces.
+ */
 export function hostsIn(settings: Settings): readonly HostEntry[] {
   const { keyHost, keyHostKey, volumeHost, volumeHostKey, hsmHost, hsmHostKey, hsmHosts } = settings;
   const optional = (kind: KindName, address: Settings['keyHost'], key: string) =>

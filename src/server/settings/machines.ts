@@ -1,10 +1,10 @@
 /**
- * The settings `as` and `machines`, which specify what this machine is and which others it works with:
- * docs/deployment/hosts.md.
+ * The settings `as` and `machines`, which specify what this machine is and which other machines it works
+ * with: docs/deployment/hosts.md.
  *
- * `machines` is only the written form, and is not a member of `Settings`. It is expanded into members such as
- * `volumeHost`, which earlier releases had as settings. Custodians approve and override those members, so
- * code that read the list itself would bypass them.
+ * The list `machines` appears in the configuration, but is not a member of `Settings`. It is expanded into
+ * members such as `volumeHost`, which earlier releases had as separate settings. Multi-party approval applies
+ * to those members, so code that read the list itself would bypass the approval.
  */
 
 import { type KindName, kindNames } from '../platform/machines/names.ts';
@@ -29,16 +29,19 @@ export type Expanded = Partial<Settings>;
 
 export const NO_SERVERS: ServersSetting = { allow: null, profile: null, zones: null, address: null };
 
+/** The keys that one kind of entry may have, and the function that parses it. */
 interface EntryForm {
-  /** Its keys besides `kind`. */
+  /** The entry's keys, besides `kind`. */
   readonly keys: readonly string[];
   expand(member: MemberParser, given: object): Expanded;
 }
 
 interface KindForms {
-  /** The form of the kind's entry on a server. Null if a server's settings cannot name it. */
+  /**
+   * The form of the kind's entry on a server. Null if a server's settings cannot name this kind of machine.
+   */
   readonly onServer: EntryForm | null;
-  /** The keys of the entry of the kind `server`, on a machine of this kind. */
+  /** The keys that a machine of this kind allows in its entry for its servers (`kind: server`). */
   readonly serverKeys: readonly string[];
 }
 
@@ -57,7 +60,8 @@ const forms: Readonly<Record<KindName, KindForms>> = {
     },
     serverKeys: ['allow', 'address'],
   },
-  // Only the tenant's own call enrolls its machine, so that none of the checks of that call is bypassed.
+  // A server's settings cannot name a tenant's machine. The tenant must enroll it through the API, so that
+  // the API's checks always apply.
   'tenant-hsm-host': { onServer: null, serverKeys: ['profile', 'zones', 'address'] },
   'volume-host': {
     onServer: {
@@ -71,7 +75,7 @@ const forms: Readonly<Record<KindName, KindForms>> = {
   },
 };
 
-/** An exclusive host turns the server's own HSMs off. */
+/** Parses the entry of an HSM host. An `exclusive` host replaces the server's own HSMs. */
 function expandHsmHost(member: MemberParser, given: object): Expanded {
   const host = parseHsmHost(member, given);
   if (!('exclusive' in given && member('exclusive', flag))) return { hsmHosts: [host] };

@@ -1,4 +1,7 @@
-/** The settings that put the content of objects in the bucket of another S3 store. */
+/**
+ * Defines the settings that put the content of objects in a bucket of an external S3 service. Each `row` is
+ * one setting, and its `ifOutdated` states how an old value would affect a restore of the server.
+ */
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { optionalEndpoint, optionalFolderOrBucket, storeRegion } from './bucket.ts';
 import { isSooner, unsafeIf } from './outdated.ts';
@@ -85,13 +88,14 @@ export const objectRows: readonly SettingRow[] = [
   }),
 ];
 
-/** Returns what is wrong with these settings together. */
+/** Returns a message for each invalid combination of these settings. */
 export function objectProblems(settings: Settings): readonly string[] {
   const { objects, objectsEndpoint, objectsCredentials, dev, devOpen, data, store } = settings;
   if (!objects) return objectsEndpoint ? ['objects-endpoint needs objects, such as s3://BUCKET/PREFIX'] : [];
   return [
     ...(objectsEndpoint === null ? ['objects needs objects-endpoint, the address of the store'] : []),
-    // Variables would reach the API process's environment, and could not be replaced without a restart.
+    // The credentials must be in a file. Environment variables would have to be passed to the API process,
+    // and could not be replaced without a restart.
     ...(objectsCredentials === null ? ['objects needs objects-credentials, an AWS credentials file'] : []),
     ...(dev || devOpen || (data === ':memory:' && store === null)
       ? ['objects cannot be combined with dev or a temporary data folder, which would leave content behind']

@@ -14,17 +14,20 @@
 export type Consequence = 'fails' | 'unsafe' | 'harmless';
 
 /**
- * A fixed consequence, or a function of the saved value and the present one. The function is called only if
+ * A fixed consequence, or a function of the saved value and the current value. The function is called only if
  * they differ.
  */
 export type IfOutdated<T> = Consequence | { judge(saved: T, present: T): Consequence };
 
-/** Declares that a restore is less safe if `isWeaker` holds for the saved value, and otherwise unharmed. */
+/**
+ * Declares that a restore is less safe if `isWeaker` holds for the saved value, and that the difference is
+ * otherwise harmless.
+ */
 export const unsafeIf = <T>(isWeaker: (saved: T, present: T) => boolean): IfOutdated<T> => ({
   judge: (saved, present) => (isWeaker(saved, present) ? 'unsafe' : 'harmless'),
 });
 
-/** Whether the saved number of days expires something sooner than the present one. 0 means never. */
+/** Whether the saved number of days expires something sooner than the current number. 0 means never. */
 export const isSooner = (saved: number, present: number): boolean =>
   (saved || Infinity) < (present || Infinity);
 

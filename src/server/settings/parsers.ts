@@ -1,4 +1,7 @@
-/** Parsers of settings, from the value of a flag, a variable or YAML. Each throws NotAllowed. */
+/**
+ * Parsers of settings, which convert the raw value of a flag, an environment variable or a YAML key. Each
+ * throws NotAllowed for an invalid value.
+ */
 import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
 import { parse } from 'yaml';
@@ -15,9 +18,9 @@ export type Parser<T> = (raw: unknown, folder: string) => T;
 
 export interface ListenAddress {
   readonly host: string;
-  /** 0: any free port. */
+  /** The port, or 0 for any free port. */
   readonly port: number;
-  /** Whether the nodes of `--nodes` share it. */
+  /** Set if several nodes on this machine (`--nodes`) share the port. */
   readonly reusePort?: true;
 }
 
@@ -42,7 +45,10 @@ export const path: Parser<string> = (raw, folder) => resolve(folder, text(raw, '
 /** Like `path`, but returns null for an empty string. */
 export const optionalPath: Parser<string | null> = (raw, folder) => (raw === '' ? null : path(raw, folder));
 
-/** Reads the file at a path, so that its content is the setting. An empty string means no hardware HSMs. */
+/**
+ * Reads the file that lists the hardware HSMs. The file's content becomes the setting's value. An empty
+ * string means no hardware HSMs.
+ */
 export const devices: Parser<readonly Device[]> = (raw, folder) => {
   const file = optionalPath(raw, folder);
   try {
@@ -136,7 +142,7 @@ export function list(raw: unknown, allowed: string): readonly string[] {
 export type MemberParser = <M>(key: string, parser: Parser<M>) => M;
 
 /**
- * Returns a parser for a list of records, which a flag or a variable has as YAML text. `noun` names one
+ * Returns a parser for a list of records. In a flag or a variable, the list is YAML text. `noun` names one
  * record in errors, such as `a host`. `build` parses each of its members with `member`.
  */
 export const records =
@@ -197,8 +203,8 @@ export const regions: Parser<readonly Region[]> = (raw) => {
 };
 
 /**
- * Parses issuer URLs as in a token's `iss`. Signing keys are fetched from them, so only loopback may use
- * HTTP.
+ * Parses issuer URLs as in an OIDC token's `iss` claim. Signing keys are fetched from them, so only loopback
+ * may use HTTP.
  */
 export const issuers: Parser<readonly string[]> = (raw) => {
   const allowed =
@@ -213,7 +219,7 @@ export const issuers: Parser<readonly string[]> = (raw) => {
   });
 };
 
-/** Parses an HTTPS address without a path. An empty one is null. */
+/** Parses an HTTPS address without a path. Returns null for an empty string. */
 export const httpsOrigin: Parser<string | null> = (raw) => {
   if (raw === '') return null;
   const url = URL.parse(String(raw));

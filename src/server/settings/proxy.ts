@@ -1,4 +1,7 @@
-/** The forward proxy through which the server reaches buckets, token issuers and witnesses. */
+/**
+ * Defines the settings of the forward proxy for the server's outgoing requests: to buckets, to OIDC issuers,
+ * and to witnesses (the services that cosign the audit log). Each `row` is one setting.
+ */
 import { PROXY_URL_FORM, parseProxyUrl } from '../../base/net/proxy.ts';
 import { list, type Parser } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
@@ -14,7 +17,10 @@ const proxyUrl: Parser<string | null> = (raw) => {
 const hosts: Parser<readonly string[]> = (raw) =>
   list(raw, 'domains, addresses and networks, as a YAML list or separated by commas').filter(Boolean);
 
-/** A proxy cannot impersonate an issuer unless the server trusts its CA, so a change needs no approval. */
+/**
+ * The properties that these settings share. A change needs no multi-party approval, because a proxy cannot
+ * impersonate an issuer unless the server trusts the proxy's CA. A restore with outdated values may fail.
+ */
 const facts = {
   default: '',
   defaultText: 'none',
@@ -39,7 +45,8 @@ export const proxyRows: readonly SettingRow[] = [
     parse: proxyUrl,
     isSecret: true,
   }),
-  // The command line would read `--no-proxy` as the negation of a flag.
+  // This setting is not called noProxy, because the command line would read `--no-proxy` as the negation of a
+  // flag.
   row('proxyBypass', {
     ...facts,
     takes: '<hosts>',

@@ -8,11 +8,14 @@ export interface Reload {
   readonly settings: Settings;
   /** Settings that took effect, by their names in the configuration file. */
   readonly changed: readonly string[];
-  /** Settings that have another value now, and need a restart. */
+  /** Settings whose new value takes effect only after a restart. */
   readonly needRestart: readonly string[];
 }
 
-/** Takes the reloadable settings from `read`, and keeps the `running` value of all others. */
+/**
+ * Takes the reloadable settings from `read` (the newly loaded settings), and keeps the `running` value of all
+ * others.
+ */
 export function reloadSettings(running: Settings, read: Settings): Reload {
   const differing = settingRows.filter(({ name }) => !isDeepStrictEqual(running[name], read[name]));
   const live = differing.filter((row) => row.reloads);

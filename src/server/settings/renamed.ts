@@ -1,4 +1,7 @@
-/** The names that some settings had in earlier releases. They still work as flags, variables and keys. */
+/**
+ * The names that some settings had in earlier releases. They still work as flags, environment variables and
+ * keys of the configuration file.
+ */
 import { accountInArn } from '../../base/ids.ts';
 import { namesOf, type SettingRow, type WrittenRow } from './row.ts';
 import type { Settings } from './values.ts';
@@ -6,7 +9,7 @@ import type { Settings } from './values.ts';
 export interface Renaming {
   readonly former: ReturnType<typeof namesOf<string>>;
   readonly current: ReturnType<typeof namesOf<keyof Settings>>;
-  /** Turns a value of the former setting into one of the current setting. */
+  /** Turns a value of the former setting into a value of the current setting. */
   readonly convert: (raw: unknown) => unknown;
 }
 
@@ -26,11 +29,11 @@ export const renamings: readonly Renaming[] = [
   renamed('loneSnapshots', 'onDemandBackups'),
 ];
 
-/** Returns how the setting with this present key was renamed, if it was. */
+/** Returns how the setting with this current name was renamed, if it was. */
 export const renamingOf = (key: string): Renaming | undefined =>
   renamings.find(({ current }) => current.key === key);
 
-/** Returns the row of a setting's former name, if it has one. */
+/** Returns a definition of the setting under its former name, or undefined if it was never renamed. */
 export function formerRowOf(setting: SettingRow): WrittenRow | undefined {
   const former = renamingOf(setting.key)?.former;
   return former && { ...setting, ...former, description: `now ${setting.key}`, isFormer: true };

@@ -1,6 +1,6 @@
 /**
  * Defines `SettingRow`, which describes one setting: its names, default and parser, and how changes to it are
- * handled. table.ts lists all rows.
+ * handled. table.ts lists all settings.
  */
 import type { IfOutdated } from './outdated.ts';
 import type { Parser } from './parsers.ts';
@@ -16,32 +16,45 @@ export interface SettingRow {
    */
   readonly takes?: string;
   readonly description: string;
-  /** In the form that a user would write; a function of the data folder if it depends on that. */
+  /**
+   * The default value, as a user would write it. If it depends on the data folder, it is a function of that
+   * folder's path.
+   */
   readonly default: string | ((data: string) => string);
+  /** The default as the help describes it. */
   readonly defaultText: string;
   readonly parse: Parser<Settings[keyof Settings]>;
   /** Whether a running server applies a new value (reload.ts). */
   readonly reloads: boolean;
-  /** Whether a change could give access or erase evidence, so that custodians must approve it. */
+  /**
+   * Whether a change could give access or erase evidence, so that it needs multi-party approval by the
+   * custodians, if the server has any.
+   */
   readonly needsApproval: boolean;
   /** Whether the value may contain a password, so that no message may repeat it. */
   readonly isSecret?: true;
-  /** Whether `machines` or a new name has replaced it. It is accepted, but no help or table lists it. */
+  /**
+   * Set if the setting `machines` or a new name has replaced this setting. It is still accepted, but the help
+   * and the reference omit it.
+   */
   readonly isFormer?: true;
-  /** Whether the server finds the value itself now. A given one still applies, but no help lists it. */
+  /**
+   * Set if the server now determines the value by itself. An explicit value still applies, but the help omits
+   * the setting.
+   */
   readonly isObsolete?: true;
   /**
-   * Its name in the row that nodes share, and among the settings that custodians have approved. A renamed
-   * setting keeps it, so that its approval stays in force and nodes of two releases use one value.
+   * The name under which the database stores the setting's shared and approved values. A renamed setting
+   * keeps this name, so that its approval stays in force and nodes of two releases use one value.
    */
   readonly storedKey: string;
-  /** Whether all nodes of a database use one value (shared.ts). */
+  /** Whether all nodes of a high-availability cluster use one value (shared.ts). */
   readonly isShared: boolean;
-  /** The consequence for a restore if the recovery folder has an earlier value (outdated.ts). */
+  /** The consequence for a restore if the saved copy of the settings has an outdated value (outdated.ts). */
   readonly ifOutdated: IfOutdated<Settings[keyof Settings]>;
 }
 
-/** The description of a setting that users write. Every one except `machines` is a `SettingRow` too. */
+/** The description of a setting that users write. Every setting except `machines` is a `SettingRow` too. */
 export type WrittenRow = Omit<SettingRow, 'name' | 'parse' | 'ifOutdated' | 'storedKey'> & {
   readonly name: string;
 };

@@ -11,7 +11,10 @@ import { dataFolders, type TextSetting } from './written-folders.ts';
 
 type Place = Pick<Need, 'path' | 'access'>;
 
-/** `none`: the setting names no path, or one that only other processes open. */
+/**
+ * A function that returns a setting's paths. It is `none` if the setting names no path, or a path that only
+ * other processes open.
+ */
 type Needs = 'none' | ((settings: Settings) => readonly Place[]);
 
 const places = (access: Access, ...paths: readonly (string | null | undefined)[]): readonly Place[] =>
@@ -27,8 +30,8 @@ const needs: Readonly<Record<TextSetting, Needs>> = {
   onDemandBackups: ({ onDemandBackups }) => places('write', onDemandBackups),
   // The custody report checks whether the seal's copy is still on the machine.
   recoveryFolder: ({ recoveryFolder }) => places('list', recoveryFolder),
-  // The report also looks for the files of HSMs that a restore has replaced. The API process sees only their
-  // names.
+  // The custody report also looks for HSM files that a restore has replaced. The API process may list these
+  // files, but not read them.
   hsmFiles: (settings) => places('list', ...hsmHomeProbes(settings).map((probe) => dirname(probe))),
   store: ({ store }) => (store === null ? [] : databasePlaces(store)),
 
@@ -58,6 +61,7 @@ const needs: Readonly<Record<TextSetting, Needs>> = {
   webIdentityKeys: 'none',
   xksAllowList: 'none',
 
+  // These settings name no file.
   backupEndpoint: 'none',
   backupRegion: 'none',
   consoleUrl: 'none',
@@ -94,7 +98,10 @@ function databasePlaces(url: string): readonly Place[] {
   ];
 }
 
-/** These are often links into /run, where a service replaces them. */
+/**
+ * The files that DNS lookups read. They need their own entries, because they are often links into /run, where
+ * a service replaces them.
+ */
 const RESOLVER_FILES = ['/etc/resolv.conf', '/etc/hosts'];
 
 /** The variables that name trusted CAs. The last two say where the system trust store is: openssl-env(7). */

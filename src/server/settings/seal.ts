@@ -1,4 +1,9 @@
-/** The settings of the seal: docs/deployment/seal-and-auto-unseal.md. */
+/**
+ * Defines the settings of the seal, the file that protects the root key
+ * (docs/deployment/seal-and-auto-unseal.md). A "slot" of the seal is one way to unseal it.
+ *
+ * Each `row` is one setting. `ifOutdated` classifies what an old value would do to a restore of the server.
+ */
 
 import { join } from 'node:path';
 import { parseKeyUri } from '../../base/crypto/pkcs11-uri.ts';

@@ -1,6 +1,7 @@
 /**
- * Loads the settings of table.ts. A flag overrides a variable, which overrides the file, which overrides the
- * default. The result is one frozen value of plain data, because the API process gets it as JSON.
+ * Loads the server's settings, which table.ts defines. A flag overrides an environment variable, which
+ * overrides the configuration file, which overrides the default. The result is one frozen value of plain
+ * data, because the API process gets it as JSON.
  */
 
 import { isLoopback } from '../../base/net/loopback.ts';
@@ -49,7 +50,7 @@ export function loadSettings(sources: SettingSources): Settings {
     problems.push('tls-cert and tls-key must be set together');
   if (values.tls === 'auto' && values.tlsCert !== null)
     problems.push('tls auto creates its own certificate: do not combine it with tls-cert and tls-key');
-  // `--store ''` overrides the database of the environment or the file, and so its password too.
+  // `--store ''` overrides the database of the environment or the file, and so its password file too.
   if (flags.store === '') values.storePasswordFile = null;
   problems.push(...storeProblems(values as unknown as Settings));
   problems.push(...nodesProblems(values as unknown as Settings));
@@ -66,7 +67,9 @@ export function loadSettings(sources: SettingSources): Settings {
   return freezeSettings(settings);
 }
 
-/** Returns the value of each setting that is valid, and adds the others to `problems`. */
+/**
+ * Returns the value of each setting that is valid, and adds a message to `problems` for each invalid setting.
+ */
 function readValues(sources: SettingSources, problems: string[]): Record<string, unknown> {
   const { flags, env, cwd } = sources;
   const names = { env: writtenRows.map((known) => known.env), keys: writtenRows.map(({ key }) => key) };
@@ -83,7 +86,8 @@ function readValues(sources: SettingSources, problems: string[]): Record<string,
 
   const values: Record<string, unknown> = { servers: NO_SERVERS, ...listed, as };
   for (const setting of settingRows.filter((each) => each !== asRow)) {
-    // A former setting is a part of `machines`, so a list overrides those of later sources.
+    // `machines` has replaced some older settings. If one source has that list, ignore those older settings
+    // in the sources with lower precedence.
     const end = setting.isFormer && listSource !== -1 ? listSource + 1 : undefined;
     const inputs = inputsUnderAnyName(setting, sources, inFile).slice(0, end);
     const isListed = setting.name in listed;
@@ -113,7 +117,7 @@ function inputsUnderAnyName(
 
 /**
  * Parses all inputs of a setting, and returns the value with the highest precedence. Overridden values must
- * be valid too, because they apply once the overriding one is removed.
+ * be valid too, because they apply once the overriding value is removed.
  */
 function parseFirst<T>(
   { parse, isSecret }: { readonly parse: Parser<T>; readonly isSecret?: true },
@@ -146,8 +150,8 @@ function refuseOpenDev(settings: Settings): void {
 }
 
 /**
- * Returns the certificates, keys and passwords that the server reads from files of the operator, by their
- * settings.
+ * Returns the paths of the operator's files with certificates, keys and passwords, keyed by the setting's
+ * name.
  */
 export const namedFilesByName = (settings: Settings) => ({
   tlsCert: settings.tlsCert,
@@ -180,6 +184,7 @@ export function freezeSettings(settings: Settings): Settings {
   return settings;
 }
 
+/** The most characters of an invalid value that an error message quotes. */
 const SHOWN = 100;
 function shown(raw: unknown): string {
   const text = JSON.stringify(raw) ?? 'nothing';

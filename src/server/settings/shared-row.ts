@@ -4,14 +4,15 @@ import type { JsonObject } from '../../base/text/json.ts';
 import { defineTable } from '../platform/database/table.ts';
 
 /**
- * The row `SHARED_SETTINGS_ROW` has the values that all nodes use, by the `storedKey` of each. Backups leave
- * it out, so a restored database takes them from its first node.
+ * The row `SHARED_SETTINGS_ROW` has the values that all nodes use, each under its setting's `storedKey`.
+ * Backups omit the table, so a restored database takes the values from the first node that starts.
  */
 export const sharedSettingsTable = defineTable<JsonObject>({
   name: 'shared-settings',
   sinceSchema: 9,
   secret: 'none',
   backup: 'never',
+  // Authorization depends on this row.
   isDeciding: true,
   onReset: 'keep',
   token: 'none',

@@ -1,7 +1,8 @@
 /**
- * The settings that must be equal on all nodes, because they decide who gets access or what is deleted. They
- * are stored in one database row. A starting node adds the values that the row lacks, and a reload replaces
- * them. A node that is configured with other values logs a warning, and uses the row's values.
+ * The settings that must be equal on all nodes of a high-availability cluster, because they decide who gets
+ * access or what is deleted. They are stored in one database row. A starting node adds the values that the
+ * row lacks, and a reload replaces them. A node that is configured with other values logs a warning, and uses
+ * the row's values.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -15,7 +16,7 @@ import { SHARED_SETTINGS_ROW as ROW, sharedSettingsTable as table } from './shar
 import { settingRows } from './table.ts';
 
 const shared = settingRows.filter(({ isShared }) => isShared);
-/** This setting names a file, so the row has its content. */
+/** The one shared setting that names a file. The row has the file's content instead of its path. */
 const ROOTS = 'attestation-roots';
 
 /** Keeps this node's settings in line with the row that all nodes share. */
@@ -56,13 +57,13 @@ export class SharedSettings {
     return (this.#atStart[ROOTS] as string | null) ?? undefined;
   }
 
-  /** A change that conflicts if a node has replaced the values since `load`. */
+  /** A condition for a database commit, which fails if any node has replaced the values since `load`. */
   get unchanged(): RowsChange {
     return this.#stored === undefined ? {} : table.expect(this.#stored);
   }
 
   /**
-   * Returns the names of the settings whose configured value on this node differs from the shared one, or
+   * Returns the names of the settings whose configured value on this node differs from the shared value, or
    * that need a restart of this node.
    */
   differing(): readonly string[] {
@@ -77,7 +78,7 @@ export class SharedSettings {
 
   /** Stores this node's values as the shared values of all nodes. */
   async publish(): Promise<void> {
-    // A node of a later release may have added settings.
+    // Keep the stored values that this node lacks, because a node of a later release may have added settings.
     await this.#write((stored) => ({ ...stored, ...this.#own() }));
     await this.load();
   }
@@ -110,7 +111,7 @@ export class SharedSettings {
       key,
       key === ROOTS ? this.#ownRoots : own[name],
     ]);
-    // The row has no undefined members, and equal values must compare as equal.
+    // Drop undefined members, as storing does, so that the result can be compared with the stored row.
     return JSON.parse(JSON.stringify(Object.fromEntries(values)));
   }
 }

@@ -1,4 +1,7 @@
-/** The settings for single sign-on (SSO) through the company's OIDC identity provider. */
+/**
+ * The settings for single sign-on (SSO) through the company's OIDC identity provider. Each `row` defines one
+ * setting.
+ */
 
 import { X509Certificate } from 'node:crypto';
 import { FIRST_ACCOUNT, parseAccountId } from '../../base/ids.ts';
@@ -33,8 +36,9 @@ const account: Parser<Settings['signInAccount']> = (raw) => {
 };
 
 /**
- * The properties that these settings share. Each needs approval, because it decides who can assume which
- * identity, or where users send their tokens.
+ * The properties that these settings share. Each setting needs multi-party approval, because it decides who
+ * can assume which identity, or where users send their tokens. For the same reason, restoring the server with
+ * outdated values is unsafe.
  */
 const facts = {
   default: '',
@@ -90,8 +94,8 @@ export const signInRows: readonly SettingRow[] = [
 ];
 
 /**
- * The values of a server without SSO. Custodians' rules from before these settings existed implicitly approve
- * them.
+ * The values of a server without SSO. If the rules for multi-party approval are older than these settings,
+ * these values count as approved.
  */
 export const NO_SIGN_IN: SignInSettings = {
   signIn: null,

@@ -11,10 +11,14 @@ export interface SettingInput {
   readonly raw: unknown;
   /** The base of a relative path in the value. */
   readonly folder: string;
-  /** For messages: `--listen`, `LOCKHOLM_LISTEN`, `lockholm.yaml:3: listen`. */
+  /**
+   * Returns the value's location for error messages, such as `--listen`, `LOCKHOLM_LISTEN`, `lockholm.yaml:3:
+   * listen`.
+   */
   place(path: readonly (string | number)[]): string;
 }
 
+/** The valid names of settings, as environment variables and as keys of the file. */
 export interface Names {
   readonly env: readonly string[];
   readonly keys: readonly string[];
@@ -104,11 +108,17 @@ export interface SettingSources {
   readonly flags: Readonly<Record<string, string | undefined>>;
   readonly env: Readonly<NodeJS.ProcessEnv>;
   readonly cwd: string;
-  /** The base of relative paths in a copy of the file. Default: the folder that the file is in. */
+  /**
+   * The folder against which the file's relative paths are resolved, if the file is a copy. By default, it is
+   * the file's own folder.
+   */
   readonly configFolder?: string;
 }
 
-/** Returns the flag, the variable and the file's value, each if it is given. The first one wins. */
+/**
+ * Returns the flag, the variable and the file's value, each if it is given. The first of them that is given
+ * takes precedence.
+ */
 export function givenInputs(
   { name, key, env: variableName }: Pick<WrittenRow, 'name' | 'key' | 'env'>,
   { flags, env, cwd }: SettingSources,
@@ -124,7 +134,8 @@ export function byDefault(
   before: Readonly<Record<string, unknown>>,
   cwd: string,
 ): SettingInput {
-  // An invalid data folder is reported once, and not for each default that depends on it.
+  // If the data folder is invalid, use `cwd` in its place, so that the error is not repeated for each default
+  // that depends on it.
   const raw =
     typeof setting.default === 'string' ? setting.default : setting.default(String(before.data ?? cwd));
   return settingInput(raw, `default of ${setting.key}`, cwd);

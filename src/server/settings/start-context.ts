@@ -8,7 +8,7 @@ import type { Settings } from './settings.ts';
 export interface StartContext {
   /** The settings at the start of the API process. */
   readonly settings: Settings;
-  /** For settings that can be reloaded. */
+  /** The current settings, which reflect later reloads. */
   readonly live: LiveSettings;
   readonly log: Log;
   readonly clock: Clock;

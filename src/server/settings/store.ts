@@ -1,6 +1,8 @@
 /**
- * The settings that make a server a node of a high-availability cluster:
- * docs/deployment/high-availability.md.
+ * Defines the settings that make a server a node of a high-availability cluster
+ * (docs/deployment/high-availability.md). The "store" is the PostgreSQL database that the nodes share.
+ *
+ * Each `row` is one setting, and `ifOutdated` rates the harm of restoring the server with an old value.
  */
 import { resolve } from 'node:path';
 import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
@@ -9,7 +11,7 @@ import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
 
-/** Returns the URL with absolute paths of certificates. */
+/** Parses a PostgreSQL URL, and makes the paths of its certificates absolute. */
 const optionalDatabase: Parser<string | null> = (raw, folder) => {
   if (raw === '') return null;
   try {
@@ -26,7 +28,7 @@ const optionalDatabase: Parser<string | null> = (raw, folder) => {
 };
 
 /**
- * Parses a size of at least 1 MiB, or 0. A smaller number must have lost its unit, and would make the node
+ * Parses a size of at least 1 MiB, or 0. A smaller number probably lacks its unit, and would make the node
  * refuse every upload.
  */
 const optionalSize: Parser<number> = (raw, folder) =>
@@ -99,10 +101,11 @@ export function nodesProblems({ nodes, store, adminListen }: Settings): readonly
   ].filter((problem) => problem !== false);
 }
 
-/** Returns what is wrong with these settings together. */
+/** Returns a message for each setting that cannot be combined with `store`, or that needs it. */
 export function storeProblems(settings: Settings): readonly string[] {
   const { store, storePasswordFile, tls, dev, devOpen, devices = [] } = settings;
   if (store === null) return storePasswordFile ? ['store-password-file needs store'] : [];
+  // The URL was invalid, which has already been reported.
   if (store === undefined) return [];
   const refusals: readonly (readonly [isSet: boolean, problem: string])[] = [
     [dev || devOpen, 'dev, which is for tests on one machine'],

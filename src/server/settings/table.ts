@@ -2,6 +2,10 @@
  * Every setting of the server, as rows of one table. The flags of `lockholm serve`, the environment variables
  * and the keys of the YAML file come from it. `npm run generate` writes docs/reference/configuration.md from
  * it.
+ *
+ * `needsApproval` marks a setting whose change needs multi-party approval, if the server has custodians.
+ * `isShared` marks a setting that has one value for all nodes of a high-availability cluster. `ifOutdated`
+ * says whether a restore with an old value fails, is unsafe, or is harmless. row.ts documents all fields.
  */
 
 import { levels } from '../../base/log.ts';
@@ -170,7 +174,8 @@ export const settingRows: readonly SettingRow[] = [
       'set to off to disable the sandbox, which stops the API process from reading the seal; see docs/deployment/sandbox.md',
     default: 'on',
     parse: oneOf(['on', 'off']),
-    // The sandbox is entered before the custodians' rules can be read.
+    // An approval could not be enforced, because the sandbox is entered before the approval rules can be
+    // read.
     needsApproval: false,
     isShared: false,
     ifOutdated: unsafeIf((saved) => saved === 'off'),
@@ -200,7 +205,7 @@ export const settingRows: readonly SettingRow[] = [
     description: 'the size at which a new audit log segment starts',
     default: '256MiB',
     parse: size('64KiB', '4GiB'),
-    // Segments end daily anyway.
+    // The help omits this setting, because a new segment starts every day anyway.
     isObsolete: true,
     needsApproval: false,
     isShared: false,
@@ -307,7 +312,7 @@ export const settingRows: readonly SettingRow[] = [
     parse: networks,
     needsApproval: true,
     isShared: false,
-    // If a proxy is missing, policies see its address for all of its clients.
+    // If an outdated list lacks a proxy, policies see the proxy's address instead of its clients' addresses.
     ifOutdated: 'unsafe',
   }),
   row('keyQuota', {
@@ -387,7 +392,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
 ];
 
-/** Returns the name that users know for the `storedKey` of a setting. */
+/** Returns the name that users know for a setting, given the name under which the database stores it. */
 export const keyOfStored = (stored: string): string =>
   settingRows.find(({ storedKey }) => storedKey === stored)?.key ?? stored;
 

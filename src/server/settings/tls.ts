@@ -1,4 +1,7 @@
-/** The settings of the API's certificate. */
+/**
+ * Defines the settings of the API's TLS certificate, one `row` each. They need no multi-party approval, and
+ * can differ between nodes. Restoring the server with outdated values is unsafe.
+ */
 import { oneOf, optionalPath } from './parsers.ts';
 import { row, type SettingRow } from './row.ts';
 

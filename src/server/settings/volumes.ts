@@ -1,4 +1,8 @@
-/** The settings that specify where volumes are kept and served. */
+/**
+ * Defines the settings that specify where EBS volumes are stored and served, one `row` each. Those with
+ * `isFormer` are now written as part of the setting `machines`. `ifOutdated` is the effect of an old value on
+ * a restore.
+ */
 import { join } from 'node:path';
 import { type ListenAddress, listenAddress, path } from './parsers.ts';
 import { row, type SettingRow } from './row.ts';
@@ -21,7 +25,7 @@ export const volumeRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
-    // That machine gets the data keys of volumes.
+    // A change needs multi-party approval, because that machine gets the data keys of volumes.
     needsApproval: true,
     isShared: false,
     ifOutdated: 'fails',
@@ -40,7 +44,7 @@ export const volumeRows: readonly SettingRow[] = [
   }),
 ];
 
-/** Returns what is wrong with these settings together. */
+/** Returns an error message if a volume host is set without a PostgreSQL database (`store`). */
 export const volumeProblems = ({ volumeHost, store }: Settings): readonly string[] =>
   volumeHost !== null && store === null
     ? ['volume-host needs store: a single server keeps its volumes in its data folder']
@@ -50,8 +54,8 @@ export const volumeProblems = ({ volumeHost, store }: Settings): readonly string
 const NBD_PORT = 10_809;
 
 /**
- * Returns the address for NBD clients. A server on any free port shares its machine with others, so its
- * volumes take a free port too.
+ * Returns the address for NBD clients. If the API listens on port 0, other servers may be running on this
+ * machine, so the volumes take any free port too.
  */
 export function volumeAddress({ volumeListen, listen }: Settings): ListenAddress {
   return volumeListen ?? { host: listen.host, port: listen.port === 0 ? 0 : NBD_PORT };

@@ -1,6 +1,7 @@
 /**
- * The setting `witnesses`: the independent services that cosign the audit log's checkpoints, on a server
- * without custodians: docs/audit/verifying-the-audit-log.md.
+ * Defines the setting `witnesses`, which lists the independent services that cosign the audit log's
+ * checkpoints (signed hashes of the log). It applies to a server without multi-party approval. See
+ * docs/audit/verifying-the-audit-log.md.
  */
 import { messageOf } from '../../base/errors.ts';
 import { checkWitnesses, type Witness } from '../../verify/log/witnesses.ts';
@@ -36,5 +37,6 @@ export const witnessesRow = row('witnesses', {
   reloads: true,
   needsApproval: false,
   isShared: true,
+  // A restore from older settings is unsafe if they lack one of the current witnesses.
   ifOutdated: unsafeIf((saved, present) => hasMore(present, saved)),
 });

@@ -22,12 +22,15 @@ export type TextSetting = {
       : never;
 }[keyof Settings];
 
-/** `none`: the setting names no path, or one that the server only reads. */
+/**
+ * A function that returns a setting's folders. It is `none` if the setting names no path, or a path that the
+ * server only reads.
+ */
 type Writes = 'none' | ((settings: Settings) => readonly NamedFolder[]);
 
 /**
- * Returns the data folder and its subfolders. Each subfolder can be a mount or a link. A node's database is
- * PostgreSQL, which is measured there.
+ * Returns the data folder and its subfolders. Each subfolder can be a mount or a link. The data folder is
+ * labelled `database` only with SQLite, because PostgreSQL's space is measured separately.
  */
 export const dataFolders = ({ data, store }: Settings): readonly NamedFolder[] => [
   { id: store === null ? 'database' : 'data', folder: data },
@@ -47,7 +50,7 @@ export const dataFolders = ({ data, store }: Settings): readonly NamedFolder[] =
 const writes: Readonly<Record<TextSetting, Writes>> = {
   data: dataFolders,
   hsmFiles: (settings) => hsmFolders(settings.hsmFiles ?? findHsmHome(settings)),
-  // A changed seal is written beside the old one.
+  // The seal's folder counts, because a changed seal is written beside the old file.
   seal: ({ seal }) => [{ id: 'seal', folder: dirname(seal) }],
   backup: ({ backup }) => (backup === null || isBucketUrl(backup) ? [] : [{ id: 'backup', folder: backup }]),
   onDemandBackups: ({ onDemandBackups: folder }) =>
@@ -105,8 +108,8 @@ const writes: Readonly<Record<TextSetting, Writes>> = {
 };
 
 /**
- * Returns the temporary folder, if there is one. It can be removed while the server runs, which must not hide
- * the other disks.
+ * Returns the temporary folder, or nothing if it cannot be found. The folder can be removed while the server
+ * runs, and that must not stop the monitoring of the other disks.
  */
 function temporaryFolders(): readonly NamedFolder[] {
   try {

@@ -57,7 +57,7 @@ function parseEntry(host: string, entry: Readonly<Record<string, unknown>>, fold
 
 const certificates: Parser<string> = (raw, folder) => {
   const pem = readFileSync(path(raw, folder), 'utf8');
-  // Node ignores a `ca` that it cannot parse.
+  // Check the file here, because Node.js silently ignores a `ca` that it cannot parse.
   if (certificatesIn(pem).length === 0) throw new Error('a file of certificates in PEM');
   return pem;
 };

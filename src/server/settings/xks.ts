@@ -1,4 +1,9 @@
-/** The settings of the listener for XKS proxies, and of the external key stores that the server calls. */
+/**
+ * Defines the settings for external key stores (XKS) in both directions: the listener on which AWS KMS calls
+ * this server, and the external key stores that this server may call.
+ *
+ * Each `row` is one setting. `ifOutdated` states the effect of restoring the server with an old value.
+ */
 import { isLoopback } from '../../base/net/loopback.ts';
 import { hasMore, unsafeIf } from './outdated.ts';
 import { httpsOrigin, listenAddress, optionalPath, type Parser } from './parsers.ts';
@@ -44,7 +49,7 @@ export const xksRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'derived from --xks-listen',
     parse: httpsOrigin,
-    // Tenants point AWS KMS at this address.
+    // A change needs multi-party approval, because tenants point AWS KMS at this address.
     needsApproval: true,
     isShared: false,
     ifOutdated: 'unsafe',

@@ -1,6 +1,6 @@
 /**
- * Signs in to several AWS accounts by assuming roles. If a role cannot be assumed, the report lists its
- * account as not examined.
+ * Signs in to several AWS accounts for the custody report, by assuming roles. If a role cannot be assumed,
+ * the report lists its account as not examined.
  */
 import { type AwsConnection, connectToAws, type SignIn, SignInError } from './connection.ts';
 import { type AwsAccount, errorName, Recording } from './recording.ts';
@@ -15,7 +15,8 @@ export const ROLE_ARN = /^arn:([a-z-]+):iam::(\d{12}):role\/./;
 const CLOSED = ['SUSPENDED', 'CLOSED'];
 
 /**
- * Assumes each role, and returns an entry for each account. `onNext` reports progress.
+ * Assumes each role, and returns an entry for each account. `onNext` reports progress. `caller` is an
+ * existing connection that is added to the result.
  *
  * @throws SignInError if no role can be assumed and there is no `caller`.
  */
@@ -49,7 +50,8 @@ export async function assumeRoles(
 /**
  * Assumes the role of this name in each account of the caller's organization. The management account often
  * lacks the role, so the caller's own account falls back on the caller's credentials. Rejects with
- * SignInError if the list of accounts is incomplete, because a report could not say what it misses.
+ * SignInError if the list of accounts is incomplete, because the report could then not list the accounts that
+ * it omits.
  */
 export async function enterOrganization(
   signIn: Omit<SignIn, 'role'>,

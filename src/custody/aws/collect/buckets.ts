@@ -1,6 +1,9 @@
 /**
  * Finds the encryption setting and the external access of each S3 bucket, for the custody report on AWS. One
  * call lists the buckets of all Regions, and each bucket is then examined in its own Region.
+ *
+ * A `Scope` makes calls in one account and Region, and records what could not be examined. An "opening" is a
+ * means of access for a principal outside the examined accounts.
  */
 
 import {
@@ -26,11 +29,11 @@ const BUCKET_READS = s3('ListBucket', 'ListBucketVersions', 'PutBucketAcl');
 /** Write access is reported only if it is public, because other accounts routinely deliver logs. */
 const WRITES = s3('PutObject', 'DeleteObject', 'DeleteObjectVersion');
 
-/** The Regions of the account's buckets, by name. */
+/** Maps the name of each of the account's buckets to its Region. */
 type OwnBuckets = ReadonlyMap<string | undefined, string>;
 
 export async function examineBuckets(home: Scope): Promise<readonly FoundResource[]> {
-  // S3 returns each bucket's Region only if the request has a parameter.
+  // S3 returns each bucket's Region only if the request has at least one parameter, such as MaxBuckets.
   const { Buckets = [] } = (await home.call('s3:ListBuckets', { MaxBuckets: 1000 })) ?? {};
   const located = await Promise.all(
     Buckets.map(async ({ Name, BucketRegion }) => ({

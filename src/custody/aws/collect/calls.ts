@@ -3,9 +3,9 @@
  * it keeps.
  *
  * The report runs with a user's real credentials, and even read-only responses can contain secrets, such as
- * the environment of a function. So a call that has no row here cannot be made, and a field that its row does
- * not list is dropped before anything is saved or evaluated. A row also names the part of the report that is
- * incomplete if the call fails. least-policy.ts derives the IAM policy from the same table.
+ * the environment of a function. So a call that has no entry here cannot be made, and a field that its entry
+ * does not list is dropped before anything is saved or evaluated. An entry also names the part of the report
+ * that is incomplete if the call fails. least-policy.ts derives the IAM policy from the same table.
  */
 import type { commands } from './commands.ts';
 import type { Fields, FieldsOf, Kept } from './fields.ts';
@@ -19,13 +19,15 @@ type Output<Name extends CallName> = Awaited<
 export type CallResult<Name extends CallName> = Kept<(typeof calls)[Name]['keep']>;
 
 /**
- * The part of the report that is incomplete if a call fails. No check depends on `names` alone: if an answer
- * needs a missing name, the code that needs the name records the failure.
+ * The part of the report that is incomplete if a call fails. `names` covers aliases, tags and other labels. A
+ * failure there does not affect `--fail-if`, unless the code that needs a missing name records a failure
+ * under another topic.
  */
 export type Topic = 'keys' | 'expiry' | 'hsms' | 'backups' | 'data' | 'access' | 'names';
 
 interface CallRow<Name extends CallName> {
   readonly topic: Topic;
+  /** The response fields to keep, with their types. */
   readonly keep: FieldsOf<Output<Name>>;
   /** The IAM action that allows the call, if its name differs from the call's. */
   readonly action?: string;
@@ -387,7 +389,7 @@ export const calls = {
   },
 } as const satisfies { readonly [Name in CallName]: CallRow<Name> };
 
-/** Returns the row of a call, with the same type for every call. */
+/** Returns a call's entry in the table, with the same type for every call. */
 export const callRow = (name: CallName): AnyCallRow => calls[name];
 
 interface AnyCallRow {

@@ -56,6 +56,7 @@ export const clients = {
   tag: tag.ResourceGroupsTaggingAPIClient,
 } as const;
 
+/** The SDK IDs that differ from the service's IAM prefix. */
 const SERVICE_IDS: Partial<Record<keyof typeof clients, string>> = {
   cloudhsm: 'CloudHSM V2',
   elasticfilesystem: 'EFS',
@@ -67,8 +68,8 @@ const SERVICE_IDS: Partial<Record<keyof typeof clients, string>> = {
 };
 
 /**
- * Returns a service's SDK ID, ignoring case. Profiles and environment variables configure endpoints by this
- * ID.
+ * Returns a service's SDK ID, although possibly in the wrong case. Profiles and environment variables
+ * configure endpoints by this ID.
  */
 export const serviceIdOf = (service: keyof typeof clients): string => SERVICE_IDS[service] ?? service;
 

@@ -21,8 +21,8 @@ export interface SignIn {
   /** Prompts for an MFA code. Sign-ins that share this function also share the session of each profile. */
   readonly askCode: AskCode;
   /**
-   * The data folder of a local Lockholm server. Profiles from its files are untrusted, and may use only an
-   * access key.
+   * The data folder of a local Lockholm server. AWS profiles that are stored in that folder are untrusted,
+   * and may use only an access key.
    */
   readonly data: string;
 }
@@ -76,6 +76,7 @@ const profileOf = ({ profile, regions, askCode, data }: SignIn): Promise<AwsProf
  * Signs in, and returns a connection to the account that the credentials belong to. Rejects with SignInError.
  */
 export async function connectToAws(signIn: SignIn): Promise<AwsConnection> {
+  // The profile's Region.
   let home = '';
   try {
     const profile = await profileOf(signIn);

@@ -4,11 +4,11 @@
  * normally makes the report incomplete (a "gap"), but a deleted resource has no data left to report on.
  *
  * If a call about one resource or key fails with its service's code for "does not exist", the resource and
- * its gaps are left out. If a list call fails with that code, it is still a gap.
+ * its gaps are left out. If a list call fails with that code, the failure is still a gap.
  *
- * Ambiguous codes must not reach this file, or they would hide a resource that exists. A code that can mean
- * "no policy" is listed as `absent` in calls.ts. A code that can mean "access denied" is renamed in
- * recording.ts.
+ * Ambiguous codes must not reach this file, or they would hide a resource that exists. So calls.ts treats a
+ * code that can mean "no policy" as an empty response, and recording.ts renames a code that can mean "access
+ * denied".
  */
 import type { CallName } from './calls.ts';
 import type { Gap } from './gaps.ts';

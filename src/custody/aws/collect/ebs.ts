@@ -1,7 +1,7 @@
 /**
  * Describes how the custody report on AWS lists EBS volumes and snapshots, reads their keys, and finds who
- * they are shared with. Disks that share a "link" (an ID) are assumed to share a data key. kind.ts runs these
- * definitions.
+ * they are shared with. Each disk lists the IDs of the disks that it is related to (its "links"). Disks with
+ * a link in common are assumed to share a data key. kind.ts runs these definitions.
  */
 
 import { bySharing } from './external-principals.ts';
@@ -11,8 +11,8 @@ import { isUnderKeyOfAws } from './named-keys.ts';
 /** The volume ID that EC2 reports for every copied snapshot. */
 const NO_VOLUME = 'vol-ffffffff';
 /**
- * A link that all attached volumes have. A snapshot without a volume ID gets it too, because it may come from
- * any of them.
+ * A link that all attached volumes have. A snapshot without a volume ID gets this link too, because the
+ * snapshot may come from any attached volume.
  */
 const ANY_ATTACHED = 'any attached volume';
 
@@ -22,6 +22,7 @@ const linksOf = (...ids: readonly (string | undefined)[]): readonly string[] =>
 export const ebsKinds: readonly ExamineKind[] = [
   defineKind({
     kind: 'EBS volume',
+    // AWS states that its operators have no access, but only for Nitro instances.
     noOperators: 'on Nitro',
     list: async (scope) => (await scope.call('ec2:DescribeVolumes', { MaxResults: 500 }))?.Volumes,
     name: (volume) => volume.VolumeId,
@@ -45,8 +46,11 @@ export const ebsKinds: readonly ExamineKind[] = [
       links: linksOf(SnapshotId, VolumeId, DataEncryptionKeyId),
       source: VolumeId,
     }),
+    // Why the snapshot cannot be moved to another key.
     obstacle: ({ StorageTier }) =>
       StorageTier === 'archive' ? 'an archived snapshot cannot be copied' : undefined,
+    // Finds the access that other accounts or the public have. Snapshots under AWS managed keys cannot be
+    // shared.
     async openings({ Encrypted, KmsKeyId }, snapshot) {
       if (Encrypted && (await isUnderKeyOfAws(KmsKeyId, snapshot))) return [];
       const { name, scope } = snapshot;

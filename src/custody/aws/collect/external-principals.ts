@@ -8,7 +8,7 @@
  *
  * - An Allow that cannot be parsed may grant access to everyone.
  * - A Deny that cannot be parsed is ignored.
- * - Every condition may hold, unless it names accounts.
+ * - Every condition may hold, unless it is a condition on accounts.
  *
  * An opening is public only if it is not limited to fixed callers or networks (policy/public.ts).
  */
@@ -37,7 +37,10 @@ export interface Opening {
   readonly by: string;
   /** Set if the access is conditional. It is a phrase such as `depending on aws:SourceIp`. */
   readonly doubt?: string;
-  /** Set if the opening stands for a statement that could not be parsed, which may or may not be public. */
+  /**
+   * Set if the opening stands for a policy statement that could not be parsed, which may or may not be
+   * public.
+   */
   readonly isUnparsed?: true;
   /** Set if an AWS service makes the calls. S3 Block Public Access never stops such calls. */
   readonly isThroughService?: true;
@@ -69,7 +72,9 @@ export const toAccounts = (
 ): readonly Opening[] =>
   otherAccounts(scope, names).map((account) => toParty(`account ${account}`, by, doubt));
 
-/** Returns the openings of a snapshot that is shared with these accounts, or with `all`. */
+/**
+ * Returns the openings of a snapshot that is shared with these accounts. The value `all` means the public.
+ */
 export const bySharing = (scope: Scope, accounts: readonly (string | undefined)[]): readonly Opening[] => [
   ...(accounts.includes('all') ? [toEverybody('sharing')] : []),
   ...toAccounts(scope, accounts, 'sharing'),
@@ -83,6 +88,7 @@ const otherAccounts = (scope: Scope, names: readonly (string | undefined)[]): re
     (account) => !scope.isOwn(account),
   );
 
+/** The resource that a policy protects. */
 export interface Guarded {
   /** The resource's ARN. If it ends in `/`, it stands for every ARN with that prefix. */
   readonly arn: string;
@@ -236,7 +242,7 @@ const ordinaryRequest: ReadonlyMap<string, readonly string[]> = new Map([
 
 /**
  * Returns a function that checks whether an account's principals have access. That function returns undefined
- * if they never do.
+ * if they never have access, and otherwise the conditions on which the access depends.
  */
 function compileReach(
   scope: Scope,

@@ -1,7 +1,7 @@
 /**
  * Filters an AWS response down to an allowlist of fields. Even read-only calls return secrets, such as a
  * Lambda function's environment, so no other field is saved, evaluated or shown. A value of the wrong type is
- * dropped, and counts as missing.
+ * dropped, and counts as missing. The custody report applies this filter to every call.
  */
 import { isObject } from '../../../base/text/json.ts';
 

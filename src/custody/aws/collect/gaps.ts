@@ -6,7 +6,10 @@
 import type { Topic } from './calls.ts';
 import { DENIED_BY_SCP } from './recording.ts';
 
-/** Something that could not be examined. The answers that depend on one of its topics are not known. */
+/**
+ * Something that could not be examined. Its topics are the parts of the report, such as `keys`, that it
+ * leaves incomplete. Answers that depend on those parts are "Not known".
+ */
 export interface Gap {
   readonly topics: readonly Topic[];
   readonly account: string;
@@ -37,9 +40,9 @@ const isDenial = (error: string): boolean =>
 /**
  * Merges the gaps of a Region into one if many services fail there in the same way.
  *
- * A single probe cannot detect a denied Region, because policies that deny Regions usually exempt some
- * services. For example, Control Tower's policy exempts KMS. So all calls are made, and their results are
- * kept.
+ * A single test call cannot detect a denied Region, because policies that deny Regions usually exempt some
+ * services. For example, Control Tower's policy exempts KMS. The report therefore makes all its calls, and
+ * merges the failures afterwards.
  */
 export function joinGaps(gaps: readonly Gap[]): readonly Gap[] {
   const alike = Map.groupBy(gaps, ({ account, region, error }) =>

@@ -1,6 +1,8 @@
 /**
  * Reads an AWS account's CloudHSM backups, and its CloudTrail events about HSMs and key imports. The custody
  * report uses them to find shared backups, and keys that may have been exported from CloudHSM.
+ *
+ * A `Scope` makes the calls in one account and Region, and records those that fail.
  */
 import type { CallResult } from './calls.ts';
 import { policyOpenings } from './external-principals.ts';
@@ -15,7 +17,9 @@ export interface HsmBackup {
   readonly cluster: string;
   readonly created: string | undefined;
 
+  /** The state of the backup's cluster. An `emptied` cluster still exists, but has no HSMs. */
   readonly clusterIs: 'running' | 'emptied' | 'gone' | 'not known';
+  /** The access that other accounts have to the backup. */
   readonly access: Access;
 }
 

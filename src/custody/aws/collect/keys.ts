@@ -1,6 +1,8 @@
 /**
  * Describes the KMS keys in one Region of an AWS account, for the custody report: where their material is,
  * whether they are about to become unusable, and which external principals can use them.
+ *
+ * Calls go through a `Scope`, which records anything that could not be examined as a "gap".
  */
 import type { CallResult } from './calls.ts';
 import { meansDeleted } from './deletions.ts';
@@ -30,7 +32,7 @@ export interface Access {
   readonly isComplete: boolean;
 }
 
-/** The reason why data under a key is or will be unreadable. */
+/** The reason that data under a key is or will be unreadable. */
 export interface KeyRisk {
   /** A phrase that follows the key's name. */
   readonly what: string;
@@ -60,6 +62,7 @@ export interface AwsKey {
 type Metadata = NonNullable<CallResult<'kms:DescribeKey'>['KeyMetadata']>;
 type KeyStore = NonNullable<CallResult<'kms:DescribeCustomKeyStores'>['CustomKeyStores']>[number];
 
+/** The protection of a customer managed key, by its origin. */
 const origins = new Map<string | undefined, Protection>([
   ['AWS_KMS', 'kms'],
   ['EXTERNAL', 'imported'],
@@ -67,6 +70,7 @@ const origins = new Map<string | undefined, Protection>([
   ['EXTERNAL_KEY_STORE', 'external'],
 ]);
 
+/** For each key state, a phrase that says why the key is unusable, or undefined if the key works. */
 const risks = new Map<string | undefined, string | undefined>([
   ['Enabled', undefined],
   ['Creating', undefined],
@@ -162,6 +166,7 @@ export const namesOfKey = ({ arn, aliases }: AwsKey): readonly string[] => [
   ...aliases.map((alias) => arn.slice(0, arn.indexOf(':key/') + 1) + alias),
 ];
 
+/** The fields of a key about which nothing is known. */
 const undescribed = {
   protection: 'unknown',
   created: undefined,
@@ -173,7 +178,8 @@ const undescribed = {
 
 /**
  * Describes a key of an account outside the report. The key policy may allow DescribeKey, but KMS never shows
- * other accounts that policy or earlier key material. An error does not prove that the key is deleted.
+ * the policy itself, or earlier key material, to another account. An error does not prove that the key is
+ * deleted.
  */
 export async function examineForeignKey(scope: Scope, arn: string, account: string): Promise<AwsKey> {
   const { output: { KeyMetadata: key = {} } = {}, error } = await scope.tryCall('kms:DescribeKey', {

@@ -1,7 +1,8 @@
 /**
  * The generic code that examines one kind of AWS resource, such as SQS queues, for the custody report. A
  * `KindRow` describes how to list the resources of a kind, read their key setting, and find their external
- * access ("openings"). `defineKind` turns it into a function. kinds.ts has most of the rows.
+ * access ("openings"). `defineKind` turns it into a function. kinds.ts has most of these definitions. A
+ * `Scope` makes calls in one Region, and records anything that could not be examined as a "gap".
  */
 
 import type { Opening } from './external-principals.ts';
@@ -17,7 +18,7 @@ export type KeySetting = 'none' | 'aws-owned' | 'aws-managed' | 'unknown' | { re
 export interface KindFacts {
   /** The name of one resource, such as `S3 bucket`. */
   readonly kind: KindName;
-  /** The part of the data that the setting covers, if that is not all of it. */
+  /** The part of the data that the encryption setting covers, if that is not all of it. */
   readonly covers?: string;
   /** Set if AWS states that the service gives its operators no access, always or only on Nitro instances. */
   readonly noOperators?: 'stated' | 'on Nitro';
@@ -30,7 +31,9 @@ interface Usage {
   readonly isInUse: boolean;
   /** Resources under one KMS key share their data key if they have a link in common, such as an id. */
   readonly links: readonly string[];
-  /** The name of the resource that this one was created from, and whose data key it may have inherited. */
+  /**
+   * The name of the resource from which this resource was created, and whose data key it may have inherited.
+   */
   readonly source?: string | undefined;
 }
 
@@ -65,6 +68,7 @@ interface KindRow<Item> extends KindFacts {
   obstacle?(item: Item, found: Named): Later<string | undefined>;
 }
 
+/** An identified resource, with the scope for calls about it. */
 export interface Named {
   readonly name: string;
   readonly arn: string;
@@ -112,7 +116,7 @@ async function examine<Item>(
   return [{ ...facts, name, arn, account: scope.account.id, region: scope.region, settings, access, usage }];
 }
 
-/** Returns the named key, or else the service's default. */
+/** Returns the setting for the named key, or `otherwise` if no key is named. */
 export function keyOr(key: string | undefined, otherwise: KeySetting): KeySetting {
   if (key === 'AWS_OWNED_KMS_KEY') return 'aws-owned';
   return key ? { key } : otherwise;
@@ -128,6 +132,6 @@ export function keyIf(isEncrypted: boolean | undefined, key: string | undefined)
 export const byType = (type: string | undefined, cases: Readonly<Record<string, KeySetting>>): KeySetting =>
   (type !== undefined && Object.hasOwn(cases, type) && cases[type]) || 'unknown';
 
-/** Returns the `arn` of a row whose ARNs end in the prefix and the name. */
+/** Returns the `arn` function for a kind of resource whose ARNs end in `prefix` and the resource's name. */
 export const arnOf = (service: string, prefix: string) => (name: string, scope: Scope) =>
   scope.arn(service, prefix + name);

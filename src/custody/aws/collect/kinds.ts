@@ -1,11 +1,11 @@
 /**
  * The table of the regional AWS resources that the custody report examines. buckets.ts, ebs.ts and rds.ts
- * have the rows of S3, EBS and RDS.
+ * have the definitions for S3, EBS and RDS.
  *
  * Each service reports encryption in its own way, and a missing key can mean no encryption, a key that AWS
- * owns, or a key that AWS manages. A wrong guess would misjudge the data. So each kind has a row with
+ * owns, or a key that AWS manages. A wrong guess would misjudge the data. So each kind has a definition with
  * functions that list its resources, read their key setting, and find their external access ("openings").
- * kind.ts runs the rows. A setting that a row does not recognise is reported as not known.
+ * kind.ts runs the definitions, and documents their fields. An unrecognised setting is reported as not known.
  */
 import { ebsKinds } from './ebs.ts';
 import { type Opening, policyOpenings } from './external-principals.ts';
@@ -31,8 +31,8 @@ const domainStatus = async ({ scope, name }: Named) =>
 const listVaults = async (scope: Scope) => (await scope.call('backup:ListBackupVaults', {}))?.BackupVaultList;
 
 /**
- * Returns a table's resource policy. DynamoDB also reports "not found" for a table that is not active, which
- * must not be mistaken for a deletion.
+ * Returns a DynamoDB table's resource policy. DynamoDB also reports "not found" for a table that is not
+ * active, which must not be mistaken for a deletion.
  */
 async function tablePolicy({ scope, name, arn }: Named): Promise<string | undefined> {
   const { output } = await scope.tryCall('dynamodb:DescribeTable', { TableName: name });
@@ -46,12 +46,15 @@ async function tablePolicy({ scope, name, arn }: Named): Promise<string | undefi
 }
 
 const LOCKED = 'a locked vault can refuse to delete its backups';
-/** AWS Backup encrypts these under the vault's key, whatever protects their source (lifetimes.ts). */
+/**
+ * AWS Backup encrypts these resource types under the vault's key, whatever protects their source
+ * (lifetimes.ts).
+ */
 const INDEPENDENT_BACKUPS = ['S3', 'EFS', 'Timestream', 'VirtualMachine'];
 
 /**
- * Returns the OIDC issuers of a Region's EKS clusters. Failed calls are ignored here, because the row for EKS
- * records them.
+ * Returns the OIDC issuers of a Region's EKS clusters. Failed calls are ignored here, because the definition
+ * for EKS below records them.
  */
 export async function listClusterIssuers(scope: Scope): Promise<readonly string[]> {
   const { clusters = [] } = (await scope.tryCall('eks:ListClusters', {})).output ?? {};
@@ -103,7 +106,7 @@ export const regionalKinds: readonly ExamineKind[] = [
       const answer = await system.scope.call('elasticfilesystem:DescribeFileSystemPolicy', {
         FileSystemId: system.name,
       });
-      // Without a policy, the network alone decides.
+      // Without a policy, access depends only on the network, which is not examined.
       if (answer && !answer.Policy) return undefined;
       return ifReachable(byPolicy(system, answer?.Policy, 'elasticfilesystem:ClientMount'));
     },

@@ -1,12 +1,18 @@
 /**
  * Examines the KMS keys that AWS resources refer to but that ListKeys did not return: deleted keys, and keys
  * of other accounts.
+ *
+ * The custody report on AWS needs these keys to evaluate the resources. A `Scope` makes its calls in one
+ * account and Region, and `home` is the scope of the account's default Region.
  */
 import { type AwsKey, examineForeignKey, examineKey, isAliasOfAws, qualifyKey } from './keys.ts';
 import type { FoundResource, Named } from './kind.ts';
 import type { Scope } from './scope.ts';
 
-/** The Region becomes part of a host name, so a name from a response must have exactly this form. */
+/**
+ * Matches the ARN of a key or alias. The pattern is strict, because the ARN comes from a response, and its
+ * Region becomes part of a host name.
+ */
 const KEY_ARN = /^arn:[a-z-]+:kms:([a-z]+(?:-[a-z]+){1,3}-\d):(\d{12}):(key|alias)\/./;
 
 /** Returns the ARNs of the keys and aliases that the resources name. */

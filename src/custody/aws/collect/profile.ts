@@ -42,7 +42,7 @@ export interface AwsProfile {
   readonly region: string;
   /** The certificates to trust instead of the system's, in PEM. */
   readonly ca: string | undefined;
-  /** All clients share one session, so an MFA code is needed only once for each. */
+  /** All clients share one session, so the user enters only one MFA code per session. */
   readonly credentials: () => Promise<SdkCredentials>;
   /**
    * Returns the settings of a new client of the service with this SDK service ID. Each client has its own
@@ -52,6 +52,7 @@ export interface AwsProfile {
     readonly profile: string;
     readonly requestHandler: SdkHandler;
   };
+  /** Opens a session from a credential source that only the SDK implements, such as SSO. */
   openWithSdk(source: SdkSource): Promise<Session>;
 }
 
@@ -126,7 +127,7 @@ export const endpointSettings = (
   profile?: Pick<ResolvedProfile, 'usesFips' | 'usesDualStack'>,
 ) => ({
   ignoreConfiguredEndpointUrls: true,
-  // The SDK rejects these two together with an endpoint.
+  // The SDK rejects the FIPS and dual-stack options if an endpoint is set.
   useFipsEndpoint: !endpoint && profile?.usesFips === true,
   useDualstackEndpoint: !endpoint && profile?.usesDualStack === true,
   ...(endpoint && { endpoint }),

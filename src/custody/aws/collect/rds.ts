@@ -25,8 +25,8 @@ interface RdsStorage {
 }
 
 /**
- * Returns the encryption setting. RDS reports the flag as false under an AWS owned key, so the encryption
- * type takes precedence if it is present.
+ * Returns the encryption setting. RDS reports its "encrypted" flag as false under an AWS owned key, so the
+ * encryption type takes precedence if it is present.
  */
 const rdsKey = ({
   StorageEncryptionType: type,
@@ -41,12 +41,17 @@ const rdsKey = ({
 const canBeShared = async (item: RdsStorage & { SnapshotType?: string }, snapshot: Named): Promise<boolean> =>
   item.SnapshotType !== 'automated' && !(await isUnderKeyOfAws(item.KmsKeyId, snapshot));
 
-/** RDS does not report which snapshot a database was restored from, so any two may share a data key. */
+/**
+ * Resources with a "link" in common are assumed to share a data key. All databases and snapshots get the same
+ * link, because RDS does not report which snapshot a database was restored from.
+ */
 const links = ['any database'];
 
+/** Returns why a snapshot cannot be moved to another key, or undefined for a manual snapshot, which can. */
 const unlessManual = (type: string | undefined): string | undefined =>
   type === 'manual' ? undefined : 'RDS deletes only manual snapshots on request';
 
+/** Returns the external access ("openings") of the accounts that may restore a snapshot. */
 function byRestoring(
   scope: Scope,
   attributes: readonly { AttributeName?: string; AttributeValues?: readonly string[] }[] | undefined,

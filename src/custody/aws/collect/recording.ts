@@ -1,7 +1,7 @@
 /**
- * Records the AWS calls of one run of the custody report, with the response fields that are kept
- * (docs/internals/formats/aws-recording.md). The report depends only on the recording, so a saved recording
- * reproduces the report without credentials.
+ * Records the AWS calls of one run of the custody report, with the allowlisted ("kept") fields of their
+ * responses (docs/internals/formats/aws-recording.md). The report depends only on the recording, so a saved
+ * recording reproduces the report without credentials.
  */
 import { isObject } from '../../../base/text/json.ts';
 import { type CallName, callRow } from './calls.ts';
@@ -26,7 +26,7 @@ export interface AwsAccount {
   readonly home: string;
   /** The Regions that the user chose. If there are none, all enabled Regions are examined. */
   readonly only: readonly string[];
-  /** The host that answered, if it is not one of AWS. */
+  /** The host that answered, if it does not belong to AWS. */
   readonly otherHost?: string;
   /** Set if the account's role could not be assumed. It names the role and the error code. */
   readonly refusal?: string;
@@ -76,13 +76,13 @@ export class Recording {
   readonly #probes = new Map<string, Promise<string | undefined>>();
   readonly #silentRegions = new Map<string, string>();
 
-  /** Without `send`, a call that is not recorded fails. */
+  /** `head` has the run's time and accounts. Without `send`, a call that is not recorded fails. */
   constructor(head: RecordingHeader, send?: SendToAws) {
     this.head = head;
     this.#send = send;
   }
 
-  /** Parses a saved recording. Throws RecordingError if the text is not one. */
+  /** Parses a saved recording. Throws RecordingError if the text is not a recording. */
   static parse(text: string): Recording {
     const file = parseJson(text);
     if (!isObject(file) || file.format !== FORMAT || !Array.isArray(file.calls))

@@ -26,6 +26,7 @@ export interface AwsRole {
 
 export interface AccountSurvey {
   readonly id: string;
+  /** The host that answered, if it does not belong to AWS. */
   readonly otherHost: string | undefined;
   readonly regions: readonly string[];
   /** The enabled Regions that the user left out. */
@@ -38,7 +39,7 @@ export interface AccountSurvey {
   readonly namedKeys: readonly AwsKey[];
   readonly resources: readonly FoundResource[];
   readonly roles: readonly AwsRole[];
-  /** The issuers of the tokens of its EKS clusters, without `https://`. */
+  /** The OIDC issuers of the account's EKS clusters, without `https://`. */
   readonly clusterIssuers: readonly string[];
   readonly backups: readonly HsmBackup[];
   readonly events: readonly TrailEvent[];
@@ -131,8 +132,9 @@ function withoutDeleted(survey: AccountSurvey): AccountSurvey {
 }
 
 /**
- * Rejects with RegionError if no account has one of the chosen Regions. One account may lack it, because each
- * enables its own. The calls are recorded, so `surveyAccount` does not repeat them.
+ * Rejects with RegionError if a chosen Region is enabled in none of the accounts. It may be missing in some
+ * accounts, because each account enables its own Regions. The calls are recorded, so `surveyAccount` does not
+ * repeat them.
  */
 export async function checkRegions(recording: Recording): Promise<void> {
   const accounts = recording.head.accounts.filter(({ refusal }) => !refusal);

@@ -1,4 +1,7 @@
-/** Reads the tags of all resources and keys of a Region, with one call to the Resource Groups Tagging API. */
+/**
+ * Reads the tags of all resources and keys of a Region, with one call to the Resource Groups Tagging API. The
+ * custody report on AWS uses them to select resources.
+ */
 import type { Scope } from './scope.ts';
 
 interface Tag {
@@ -16,8 +19,8 @@ export interface RegionTags {
 }
 
 /**
- * Normalizes an ARN for lookup. AWS writes a snapshot's ARN with or without the account, and a log group's
- * with or without `:*`.
+ * Normalizes an ARN for lookup, by removing the account and a final `:*`. AWS writes a snapshot's ARN with or
+ * without the account, and a log group's with or without `:*`.
  */
 export const tagIndex = (arn: string): string => arn.replace(/:\*$/, '').split(':').toSpliced(4, 1).join(':');
 

@@ -2,6 +2,9 @@
  * Compares a custody report on AWS with an earlier one (the baseline), so that a check can fail only on
  * regressions. Uncertainty never hides a regression: anything that the baseline could not read counts as new,
  * and anything that the current report cannot read never counts as improved.
+ *
+ * A resource's "level" is the report's answer to whether AWS can read it. The level `for-ever` is shown as
+ * "Yes, permanently". A "finding" is a reported problem, such as public access.
  */
 import { type Level, levelText } from '../../levels.ts';
 import { protections } from '../collect/keys.ts';
@@ -16,7 +19,7 @@ export interface Change {
   readonly change: (typeof changeKinds)[number];
   readonly arn: string;
   readonly text: string;
-  /** Set if a resource changed: its current answer level, or its last one if the resource is gone. */
+  /** Set if a resource changed: its current answer level, or its last level if the resource is gone. */
   readonly level?: Level;
   /** Set if a finding changed. */
   readonly finding?: FindingKind;
@@ -34,6 +37,7 @@ interface ComparedReport extends AwsInventory {
   readonly at: string;
   readonly accounts: readonly Pick<AccountSurvey, 'id' | 'regions'>[];
   readonly findings: readonly AwsFinding[];
+  /** The kinds of finding that may be missing, because something could not be examined. */
   readonly mayHide: readonly FindingKind[];
 }
 
@@ -87,8 +91,8 @@ const describeHolding = (was: EvaluatedResource, now: EvaluatedResource): Change
 });
 
 /**
- * Returns a finding's identity across reports. `cheap-way` (exported from CloudHSM) is treated as `imported`,
- * because its evidence expires with CloudTrail's 90 days while the key stays the same.
+ * Returns a finding's identity across reports. The kind `cheap-way` (a key exported from CloudHSM) is treated
+ * as `imported`, because CloudTrail drops the evidence after 90 days, although the key has not changed.
  */
 const identifyFinding = ({ kind, arn }: AwsFinding): string =>
   `${kind === 'cheap-way' ? 'imported' : kind} ${arn}`;

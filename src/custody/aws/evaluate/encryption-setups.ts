@@ -1,16 +1,18 @@
 /**
  * Determines whether AWS can read data under each kind of protection (an "arrangement"), such as an AWS
- * managed key or an external key store. Each arrangement is described as custody facts (../../facts.ts), and
- * evaluated with the same rules as a Lockholm server.
+ * managed key or an external key store. Each arrangement is described as custody facts (statements such as
+ * "this process has that secret in memory", defined in ../../facts.ts), and evaluated with the same rules as
+ * a Lockholm server.
  *
  * Each arrangement gets two answer levels. The first assumes that AWS can read the memory of its machines.
  * The second excludes the services for which AWS states that its operators have no access. A government that
  * can compel AWS gets the same answers as AWS.
  *
- * At the first level, a CloudHSM key store counts as a key that AWS has, although AWS cannot extract the
- * material. AWS stores backups of the cluster with its users and keys, owns the HSMs that restore them, and
- * has the `kmsuser` password for them. A new password or a deleted key changes only the running cluster, so
- * AWS can keep a working copy permanently. Source: CloudHSM user guide, "AWS CloudHSM cluster backups".
+ * In the first answer, AWS counts as having a key that is in a CloudHSM key store, although AWS cannot
+ * extract the material. AWS stores backups of the cluster with its users and keys, owns the HSMs that restore
+ * them, and has the `kmsuser` password for them. A new password or a deleted key changes only the running
+ * cluster, so AWS can keep a working copy permanently. Source: CloudHSM user guide, "AWS CloudHSM cluster
+ * backups".
  */
 
 import type { Actor } from '../../actors.ts';
@@ -52,8 +54,8 @@ const holds = (process: string): FactWithoutBasis => ({ fact: 'mem', process, se
 const uses = (process: string): FactWithoutBasis => ({ fact: 'live', process, key });
 
 /**
- * The name of a resource's data key. If the service holds it, it counts as key material: see
- * ../../data-keys.ts.
+ * The name of a resource's data key. If the service holds it, it counts as key material, because it decrypts
+ * the data without the KMS key.
  */
 const DATA_KEY = 'data key';
 const heldDataKey: readonly FactWithoutBasis[] = [
@@ -63,6 +65,7 @@ const heldDataKey: readonly FactWithoutBasis[] = [
   { fact: 'extractable', process: KMS, material: DATA_KEY, answer: 'no' },
 ];
 
+/** Server-side encryption: KMS can use the key, and the plaintext passes through the AWS service. */
 const serverSide: readonly FactWithoutBasis[] = [uses(KMS), { fact: 'passes', process: SERVICE, key }];
 
 const arrangements: Readonly<Record<Exclude<EncryptionSetup, 'unknown'>, readonly FactWithoutBasis[]>> = {
@@ -91,8 +94,8 @@ const arrangements: Readonly<Record<Exclude<EncryptionSetup, 'unknown'>, readonl
 
 /**
  * The facts that all arrangements share. Each machine runs one process of the same name. The rules need a
- * root user on each. On AWS's machines that is the maker of the hardware, so that sealed memory can keep AWS
- * out.
+ * root user on each. On AWS's machines that is the maker of the hardware, so that AWS has no access if a
+ * machine's memory is protected from it (`sealedmem`).
  */
 const machines: readonly FactWithoutBasis[] = [
   { fact: 'party', party: AWS, kind: 'host-provider', owner: AWS },
@@ -118,6 +121,10 @@ const machines: readonly FactWithoutBasis[] = [
 const actor: Actor = { id: AWS, kind: 'host-provider', parties: [AWS], isOperators: false };
 const judged = new Map<string, Level>();
 
+/**
+ * Returns the answer, such as `for-ever` ("Yes, permanently"), if AWS cannot read the memory of the machines
+ * in `sealed`.
+ */
 function levelWith(arrangement: EncryptionSetup, dataKey: DataKeyState, sealed: readonly string[]): Level {
   // An external key is the best case in KMS. If AWS has permanent access even then, the actual key does not
   // matter.
@@ -144,8 +151,8 @@ function levelWith(arrangement: EncryptionSetup, dataKey: DataKeyState, sealed: 
 }
 
 /**
- * Returns the two levels for data that a service stores under this arrangement. With `noOperators: 'stated'`,
- * the result also applies to the key itself.
+ * Returns the two levels for data that a service stores under this arrangement. `noOperators` is set if AWS
+ * states that the service's operators have no access. Pass `stated` to evaluate a key by itself.
  */
 export function evaluateEncryptionSetup(
   arrangement: EncryptionSetup,
@@ -178,8 +185,8 @@ const inKms = {
 } as const;
 
 /**
- * Customers cannot control AWS's own keys. If AWS's statements hold, its access ends when the data is
- * deleted.
+ * How to end AWS's access under its own keys, which customers cannot control. It works only if AWS's
+ * statements hold.
  */
 const BY_DELETING = 'Only by asking AWS to delete the data';
 

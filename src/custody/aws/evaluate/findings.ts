@@ -10,6 +10,7 @@ import { hsmExportFinder } from './hsm-export.ts';
 import type { AwsInventory, EvaluatedKey, EvaluatedResource } from './inventory.ts';
 import { weightOf } from './moves.ts';
 
+/** The kinds of finding. `cheap-way` is a key that may have been exported from CloudHSM. */
 export const findingKinds = [
   'cheap-way',
   'imported',
@@ -20,12 +21,14 @@ export const findingKinds = [
 ] as const;
 export type FindingKind = (typeof findingKinds)[number];
 
+/** The display text of one kind of finding: its title, why it matters, and the recommended step. */
 interface FindingRow {
   readonly title: string;
   readonly why: string;
   readonly next: string;
   /**
-   * The parts of the examination that this kind depends on. If one is incomplete, findings may be missing.
+   * The parts of the examination that this kind depends on. If any part is incomplete, findings may be
+   * missing.
    */
   readonly needs: readonly Topic[];
 }
@@ -82,7 +85,9 @@ export interface AwsFinding {
    * baseline report.
    */
   readonly causes: readonly string[];
-  /** Whether the finding may turn out to be harmless. Such findings come last in their kind. */
+  /**
+   * Whether the finding may turn out to be harmless. Such findings are listed after the others of their kind.
+   */
   readonly isDoubtful: boolean;
   /** The day on which data becomes unreadable. */
   readonly due?: string;
@@ -200,6 +205,9 @@ const ofRisk = (
 const describe = ({ to, by, doubt }: Opening): string =>
   doubt ? `may be accessible to ${to} through ${by}, ${doubt}` : `is accessible to ${to} through ${by}`;
 
+/**
+ * Returns at most two findings about an item's external access: one for the public, one for other accounts.
+ */
 function ofAccess(
   name: string,
   { arn, access }: { arn: string; access: Access | undefined },

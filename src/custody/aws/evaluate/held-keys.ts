@@ -1,7 +1,8 @@
 /**
  * Finds the AWS resources whose data key AWS has in memory. That is the case if the resource is in use, or
  * shares its data key with one that is, as a snapshot does with an attached volume. AWS can then read the
- * data under any KMS key: see ../../data-keys.ts.
+ * data whichever KMS key protects it. Resources share a data key if they have a "link", such as a snapshot
+ * ID, in common.
  */
 import { holdsDataKey } from '../../data-keys.ts';
 import type { Gap } from '../collect/gaps.ts';
@@ -15,7 +16,10 @@ import { lifetimes } from '../collect/lifetimes.ts';
  */
 export type DataKeyState = 'held' | 'not held' | 'not known';
 
-/** Returns a function that gives the state of each of these resources. */
+/**
+ * Returns a function that gives the state of each of these resources. `gaps` lists what the report could not
+ * examine.
+ */
 export function dataKeyStates(
   resources: readonly FoundResource[],
   gaps: readonly Gap[],
@@ -48,9 +52,10 @@ export function dataKeyStates(
 }
 
 /**
- * Returns the resources that may be related to a held one through a source that is not listed. For example, a
- * volume was restored from a snapshot that has since been deleted. The other snapshots of the old volume
- * still share its data key, but nothing shows that. So all disks under that KMS key are in doubt.
+ * Returns the resources that may be related, through a disk that no longer exists, to a resource whose data
+ * key AWS holds. For example, a volume was restored from a snapshot that has since been deleted. The other
+ * snapshots of the old volume still share its data key, but nothing shows that. So all disks under that KMS
+ * key are in doubt.
  */
 function findBrokenFamilies(
   resources: readonly FoundResource[],

@@ -16,6 +16,7 @@ export interface HsmExportSigns {
 }
 
 const CLOSE_DAYS = 7;
+/** Converts an ISO 8601 time to days since the epoch. */
 const days = (time: string): number => Date.parse(time) / 86_400_000;
 const minute = (time: string): string => `${time.slice(0, 16).replace('T', ' ')} UTC`;
 
@@ -56,8 +57,8 @@ export function hsmExportFinder(
 }
 
 /**
- * Returns the backup that is closest to one of the dates, within `CLOSE_DAYS`. An HSM is backed up when it is
- * deleted, so only a backup from around the import is evidence.
+ * Returns the backup that is closest in time to any of the dates, within `CLOSE_DAYS`. An HSM is backed up
+ * when it is deleted, so only a backup from around the import is evidence.
  */
 function closestBackup(backups: readonly HsmBackup[], dates: readonly number[]): HsmBackup | undefined {
   const distance = ({ created }: HsmBackup) =>

@@ -1,7 +1,7 @@
 /**
  * Builds the inventory of the custody report on AWS. It matches resources with their keys across Regions and
- * accounts, and gives each an answer level, which says whether AWS can read it. Anything that could not be
- * examined is listed as a "gap".
+ * accounts, and gives each resource an answer level, which says whether AWS can read it. Anything that could
+ * not be examined is listed as a "gap".
  */
 
 import type { Topic } from '../collect/calls.ts';
@@ -22,7 +22,7 @@ import { evaluateEncryptionSetup, type TwoLevels } from './encryption-setups.ts'
 import { type DataKeyState, dataKeyStates } from './held-keys.ts';
 
 export interface EvaluatedKey extends AwsKey, TwoLevels {
-  /** Its first alias, or else its id. */
+  /** The key's first alias, or else its ID. */
   readonly name: string;
 }
 
@@ -35,7 +35,10 @@ export interface EvaluatedResource
   readonly keys: readonly string[];
   /** Whether AWS has a data key in memory that decrypts the whole resource. */
   readonly dataKey: DataKeyState;
-  /** Set if all its keys are deleted, its setting covers all its data, and AWS does not hold its data key. */
+  /**
+   * Set if the data is unreadable: all the resource's keys are deleted, they covered all its data, and AWS
+   * does not hold its data key.
+   */
   readonly isLost?: true;
 }
 
@@ -45,6 +48,7 @@ export interface AwsInventory {
   readonly gaps: readonly Gap[];
 }
 
+/** A resource's encryption setting, after its key has been looked up. */
 interface Resolved {
   readonly protection: Protection;
   readonly key?: string;
@@ -52,7 +56,7 @@ interface Resolved {
   readonly isUnusable?: boolean;
 }
 
-/** Returns the keys and resources, each with the worst first. */
+/** Returns the keys and resources, each list with the least protected first. */
 export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
   // Listed keys come last, so that they replace the descriptions in `namedKeys`, which lack aliases.
   const described = [...surveys.flatMap((each) => each.namedKeys), ...surveys.flatMap((each) => each.keys)];
@@ -158,7 +162,7 @@ function withReplicas(keys: readonly AwsKey[]): readonly AwsKey[] {
 
 /**
  * Adds a gap for each key name that was not found. If the name is an alias whose Region's aliases could not
- * be listed, that existing gap gets the topic `keys` instead.
+ * be listed, that existing gap is marked as affecting `keys` instead.
  */
 function addUnresolved(gaps: readonly Gap[], names: ReadonlyMap<string, FoundResource>): readonly Gap[] {
   const hidingAliases = gaps.filter(

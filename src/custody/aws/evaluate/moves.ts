@@ -24,8 +24,8 @@ const REPLACE = 'Create a replacement that is encrypted under KEY, copy the data
 const EXPIRE = 'Change the encryption key to KEY, and let the older data expire.';
 
 /**
- * The weight of each kind, and the step that moves its existing data. KEY stands for the new key. A kind has
- * no step if AWS must hold its data key whenever it is in use.
+ * The weight of each kind, and the step that moves its existing data. In a step's text, KEY stands for the
+ * new key. A kind has no step if AWS must hold its data key whenever it is in use.
  */
 const kinds: Readonly<Record<KindName, readonly [weight: number, step?: string]>> = {
   'S3 bucket': [
@@ -70,9 +70,10 @@ export const weightOf = ({ kind }: EvaluatedResource): number => kinds[kind][0];
 
 export interface Move extends Pick<EvaluatedResource, 'kind' | 'name' | 'arn' | 'account' | 'region'> {
   readonly from: Protection;
+  /** `external` is an external key store, and `in-front` is the user's own server, outside AWS. */
   readonly to: 'external' | 'in-front';
   readonly step: string;
-  /** The level after the step. */
+  /** The answer to "can AWS read this data?" after the step. */
   readonly becomes: Level;
 }
 
@@ -87,7 +88,7 @@ export interface MovePlan {
   /** The most urgent comes first. */
   readonly moves: readonly Move[];
   readonly unmoved: readonly Unmoved[];
-  /** The number of new keys: one in each Region of each account that needs one. */
+  /** The number of new keys: one in each Region of each account that has such a move. */
   readonly keys: number;
   /** AWS's list price of those keys, in US dollars a month. Every move also needs a server outside AWS. */
   readonly monthlyUsd: number;
@@ -117,6 +118,7 @@ function planMove(resource: EvaluatedResource): Move | Unmoved {
 export function planMoves(resources: readonly EvaluatedResource[]): MovePlan {
   const isShared = ({ access }: EvaluatedResource) => Number(Boolean(access?.openings.length));
   const planned = resources
+    // `for-ever` is the answer "Yes, permanently".
     .filter(({ possible }) => possible === 'for-ever')
     .sort(
       (a, b) =>

@@ -10,11 +10,12 @@ import { offersKeyStore } from './sources.ts';
 export interface AwsRemediation {
   readonly title: string;
   readonly what: string;
-  /** The answer level for data that is re-encrypted in this way. */
+  /** The answer to "can AWS read it?" for data that is re-encrypted in this way. */
   readonly becomes?: Level;
-  /** The kind of key store that it needs, which some partitions lack. */
+  /** The kind of key store that it needs, which some AWS partitions lack. */
   readonly store?: 'cloudhsm' | 'external';
   readonly price: string;
+  /** The remediation's limitations. */
   readonly doesNotStop: string;
   /** A page of Lockholm's documentation. */
   readonly page?: string;
@@ -23,6 +24,7 @@ export interface AwsRemediation {
 }
 
 export const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
+/** The price of a customer managed key, as text. */
 const perKey = `${dollars(prices.key.usd)} a month for each key`;
 
 /** KMS needs two HSMs in a cluster to create a key. */

@@ -3,6 +3,9 @@
  * data, and evaluates `--fail-if` checks against it. `--json` prints an `AwsReport`, and the other formats
  * are rendered from it. A "gap" is anything that could not be examined, and its "topics" are the parts of the
  * report that it makes incomplete.
+ *
+ * A "level" is one of the report's answers. From the worst, they are `for-ever` ("Yes, permanently"),
+ * `for-now` ("Yes, until revoked"), `not-known`, `only-through` and `no`.
  */
 import { failsLimit, isYes, type Level, levelStyles, levels, parseLevel } from '../../levels.ts';
 import type { Topic } from '../collect/calls.ts';
@@ -40,8 +43,10 @@ export interface AwsReport extends AwsInventory {
   };
   /** Set if the report was compared with a baseline. */
   readonly baseline?: Comparison;
+  /** The resources to move to a key that is held outside AWS. */
   readonly plan: MovePlan;
   readonly remedies: readonly AwsRemediation[];
+  /** AWS's own statements about its access. */
   readonly statements: readonly DatedFact[];
   /** How long AWS holds the data key of each kind of resource. */
   readonly dataKeys: readonly DatedFact[];
@@ -112,8 +117,8 @@ function incompleteTopics({ gaps, keys, resources }: AwsInventory): ReadonlySet<
   if (spoiled.has('backups')) spoiled.add('hsms');
   // The HSMs matter only for keys that may be imported.
   if (!keys.some(({ protection }) => protection === 'imported')) spoiled.delete('hsms');
-  // A key or resource that is missing from the report may have external access. The listed ones record their
-  // own completeness.
+  // A key or resource that is missing from the report may have external access. For a listed key or resource,
+  // `access.isComplete` shows whether all its access is known.
   const mayMissSome = gaps.some((gap) => canHideData(gap) || (!gap.arn && gap.topics.includes('keys')));
   if (mayMissSome || [...keys, ...resources].some(({ access }) => access?.isComplete === false))
     spoiled.add('access');
@@ -145,7 +150,10 @@ export function parseAwsCheck(text: string): AwsCheck | undefined {
   return finding ? { finding } : level && { level };
 }
 
-/** A check also fails on these more serious findings. Otherwise, making things worse could make it pass. */
+/**
+ * For a kind of finding, the more serious kind on which its check also fails (`cheap-way` is a key exported
+ * from CloudHSM). Without this, making things worse could make a check pass.
+ */
 const worseKinds: { readonly [Kind in FindingKind]?: FindingKind } = {
   imported: 'cheap-way',
   'other-accounts': 'public',
@@ -170,8 +178,8 @@ export function runAwsCheck(report: AwsReport, check: AwsCheck): 0 | 3 | 4 {
 }
 
 /**
- * Runs a check against a baseline: the condition holds only for what is new or worse. Gaps count even if the
- * baseline had them too, because they may hide a change.
+ * Runs a check against a baseline (an earlier report): the condition holds only for what is new or worse.
+ * Gaps count even if the baseline had them too, because they may hide a change.
  */
 function checkChanges(report: AwsReport, { changes }: Comparison, check: AwsCheck): 0 | 3 | 4 {
   const regressions = changes.filter(isRegression);

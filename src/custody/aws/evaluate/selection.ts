@@ -2,7 +2,7 @@
  * Narrows the custody report on AWS to the data that the user selects with `--only` and `--except`.
  *
  * A selection must not hide anything that it cannot evaluate. So a resource whose tags cannot be read stays
- * in the report. So does every "gap" (something that could not be examined), unless it concerns only an
+ * in the report. Every "gap" (something that could not be examined) stays too, unless it concerns only an
  * excluded item.
  *
  * `--only` narrows only the resources. Any key may protect older objects of a selected bucket, and any role
@@ -88,8 +88,8 @@ export interface Selected {
  * Applies a selection. Throws SelectionError if the selection, or one of its selectors, certainly matches
  * nothing.
  *
- * For a baseline, uncertain items are left out instead of kept, because anything in a baseline is exempt from
- * checks. A baseline's selection may also be empty.
+ * For a baseline (an earlier report to compare with), uncertain items are left out instead of kept, because
+ * anything in a baseline is exempt from checks. A baseline's selection may also be empty.
  */
 export function select(
   whole: AwsInventory,
@@ -119,7 +119,7 @@ export function select(
 
   const named = new Set(resources.flatMap(({ keys }) => keys));
   for (const { arn, replicas } of whole.keys) if (named.has(arn)) for (const one of replicas) named.add(one);
-  // If the key of some selected data is not known, it may be any of them.
+  // If the key of some selected data is not known, it may be any key, so all keys stay.
   const keepsAllKeys = keepsDoubtful && hasUnknownKeys({ ...whole, resources, gaps: remainingGaps() });
   const spareKeys = keepsAllKeys ? [] : allKeys.filter(({ arn }) => !named.has(arn));
   for (const { arn } of [...spareKeys, ...roles.filter(({ arn }) => arn)].filter(isExcepted))
@@ -142,7 +142,8 @@ export function select(
   const mayMissSome = gaps.some(({ arn, topics }) => !arn && topics.includes('data'));
   const certain = problems.find(({ mayBeHidden }) => !mayBeHidden && !mayMissSome);
   if (certain) throw new SelectionError(`${certain.text}.`);
-  // Without these gaps, a denied call would make a check with a mistyped selector pass.
+  // Report each unmatched selector as a gap. Otherwise a denied call would make a check with a mistyped
+  // selector pass.
   const place = { account: surveys[0]?.id ?? '', region: 'all Regions' };
   const undecided = problems.map(({ text }): Gap => ({ ...place, topics: EVERYTHING, reason: text }));
   return { inventory: { keys, resources, gaps: [...unread.map(tagGap), ...gaps, ...undecided] }, leftOut };

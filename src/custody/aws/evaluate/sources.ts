@@ -5,13 +5,14 @@
 
 import { lifetimes } from '../collect/lifetimes.ts';
 
+/** A quotation or summary, with its source. */
 export interface DatedFact {
   readonly about: string;
   readonly says: string;
   readonly source: string;
-  /** The address of the source, or of the first if there are several. */
+  /** The address of the source, or of the first source if there are several. */
   readonly url: string;
-  /** The date of the source, or the month in which it was read if it has none. */
+  /** The date of the source, or the month in which it was read if it is undated. */
   readonly dated: string;
 }
 
@@ -125,8 +126,8 @@ export const dataKeyFacts: readonly DatedFact[] = [
 }));
 
 /**
- * Whether a partition has this kind of key store. CloudHSM has endpoints only in two partitions (botocore's
- * endpoints.json), and external key stores are missing only in China (KMS developer guide).
+ * Whether an AWS partition has this kind of key store. CloudHSM has endpoints only in two partitions
+ * (botocore's endpoints.json), and external key stores are missing only in China (KMS developer guide).
  */
 export const offersKeyStore = (partition: string, store: 'cloudhsm' | 'external'): boolean =>
   store === 'cloudhsm' ? ['aws', 'aws-us-gov'].includes(partition) : partition !== 'aws-cn';

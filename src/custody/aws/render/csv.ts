@@ -60,6 +60,7 @@ export function awsCsv(report: AwsReport): string {
       ?.map(({ reason }) => reason)
       .join('; '),
   });
+  // Returns the cells that keys and resources share.
   const judged = (each: EvaluatedKey | EvaluatedResource): CsvRow => {
     const words = report.protections[each.protection];
     return {

@@ -12,7 +12,10 @@ import {
 import type { EvaluatedResource } from '../evaluate/inventory.ts';
 import type { AwsReport } from '../evaluate/report.ts';
 
-/** One encryption option. Its answer levels apply to the key itself, and not to the data in a service. */
+/**
+ * One encryption option. Its answers to "can AWS read it?" apply to the key itself, and not to the data in a
+ * service.
+ */
 export interface ComparedOption extends ProtectionText, TwoLevels {
   /** The number of the report's resources that use it. */
   readonly resources: number;
@@ -23,6 +26,7 @@ const PER_KEY = `$${prices.key.usd} a month for each key`;
 
 /** Returns the options, ordered from the most access for AWS to the least. */
 export function compareOptions({ resources, findings, remedies }: AwsReport): readonly ComparedOption[] {
+  // A finding of the kind `cheap-way` marks a key that may have been exported from CloudHSM.
   const exportedKeys = new Set(findings.filter(({ kind }) => kind === 'cheap-way').map(({ arn }) => arn));
   const wayOf = ({ protection, keys }: EvaluatedResource) => {
     if (protection === 'imported' && keys.some((key) => exportedKeys.has(key))) return 'exported';

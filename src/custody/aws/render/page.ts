@@ -1,6 +1,9 @@
 /**
  * Renders the custody report on AWS as one self-contained HTML page for non-technical readers. The page has
  * no scripts, and loads no other resources.
+ *
+ * A "level" is an answer to "can AWS read this?", from "Yes, permanently" (`for-ever`) to "No". A "gap" is
+ * something that could not be examined.
  */
 
 import { type Html, html } from '../../html.ts';
@@ -76,11 +79,12 @@ ${gapsSection(report)}
 </main></body></html>
 `.toString();
 
+/** Renders a level as a coloured label. */
 const chip = (level: Level): Html => html`<span class="level ${level}">${levelText(level)}</span>`;
 
 /**
  * Returns the style and words for a level that relies on AWS's statements. Such a "No" looks different from a
- * proven one.
+ * "No" that holds technically.
  */
 const statedLook = (level: Level): { readonly style: string; readonly words: string } =>
   level === 'no'
@@ -107,8 +111,8 @@ function table(head: readonly string[], rows: readonly (readonly (string | Html)
 }
 
 /**
- * Renders the bar chart of resources by answer. Both bars can use `statedLook`, because a resource gets "No"
- * only by relying on AWS's statements.
+ * Renders the bar chart of resources by answer. One bar shows what is technically possible, and the other
+ * what AWS states. Both use `statedLook`, because "No" can occur only in the second bar.
  */
 function picture({ resources }: AwsReport): Html {
   const bar = (column: keyof TwoLevels) => {

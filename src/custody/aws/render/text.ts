@@ -1,4 +1,9 @@
-/** Sentences of the custody report on AWS that the terminal summary and the HTML page share. */
+/**
+ * Sentences of the custody report on AWS that the terminal summary and the HTML page share.
+ *
+ * In the report's data, the answer `for-ever` means "Yes, permanently", a finding of the kind `cheap-way` is
+ * a key that may have been exported from CloudHSM, and a "gap" is something that could not be examined.
+ */
 import { type Level, levelText } from '../../levels.ts';
 import type { Access } from '../collect/keys.ts';
 import type { Gap } from '../collect/scope.ts';
@@ -33,7 +38,7 @@ export function scopeText({ accounts, at, keys, resources }: AwsReport): string 
   return `${who}, ${where}, ${count(resources.length, 'resource')}, ${count(keys.length, 'key')}, ${at.slice(0, 10)}`;
 }
 
-/** Returns the sentence that names the selection, if there is one. */
+/** Returns a sentence that describes `--only` and `--except`, or no sentence if neither was given. */
 export function selectionNotes({ selection, resources }: AwsReport): readonly string[] {
   if (selection === undefined) return [];
   const parts = (['only', 'except'] as const).flatMap((word) =>
@@ -79,7 +84,8 @@ export const findingText = (finding: AwsFinding, most: number): string =>
     .join(' ');
 
 /**
- * Returns the top-ranked finding, plus the first finding of certain public access, because that is urgent.
+ * Returns the top-ranked finding, plus the first finding of definite public access, because public access is
+ * urgent.
  */
 export function topFindings({ findings }: AwsReport): readonly AwsFinding[] {
   const urgent = findings.find(({ kind, isDoubtful }) => kind === 'public' && !isDoubtful);

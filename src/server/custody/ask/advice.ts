@@ -6,9 +6,9 @@
  * Each candidate change (a `Remediation` from remediations.ts) is simulated and evaluated with the custody
  * rules, so the answer that it promises is computed like any other.
  *
- * Sometimes only moving the data keeps out the provider or a government. The step is then the first
- * encryption option that keeps them out, as in the conclusion of compare.ts. A smaller move is not
- * recommended, because the data would have to move again.
+ * Sometimes only moving the data denies access to the provider or a government. The step is then the first
+ * encryption option that achieves this, which is also what the comparison of options (compare.ts) recommends.
+ * A smaller move is not recommended, because the data would have to move again.
  */
 
 import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
@@ -39,6 +39,7 @@ import {
 export interface Advice {
   /** The change in the imperative, such as `revoke the grant`. */
   readonly change: string;
+  /** The answer after the change. */
   readonly after: Rating;
   /** The steps, in order. A command starts in lower case, and a manual step is a sentence. */
   readonly steps: readonly string[];
@@ -48,6 +49,7 @@ export interface Advice {
   changes(): Promise<readonly Change[]>;
 }
 
+/** One remediation, with the permissions that it removes (`cuts`) and the evaluation after it. */
 export interface Change {
   readonly what: string;
   readonly cuts: RemovedPermits;
@@ -55,9 +57,11 @@ export interface Change {
 }
 
 export interface AdviceRequest extends Situation, Pick<FoundActors, 'actors' | 'supposed' | 'levelRater'> {
+  /** The facts about the data, which are the input of the custody rules. */
   readonly collected: CollectedEvidence;
   /** The current answer level of the actor that has the most access. */
   readonly level: Level;
+  /** Collects the facts again, as if the permissions in `cuts` were removed. */
   collect(found: FoundSubject, cuts: RemovedPermits): Promise<CollectedEvidence>;
   /** Yields to other requests between two evaluations. */
   pause(): Promise<unknown>;
@@ -71,7 +75,9 @@ interface Trial extends AdviceRequest {
   readonly collectedAfter: Map<string, CollectedEvidence>;
 }
 
-/** The maximum number of permissions to remove ("cuts"). Each costs one search of the graph of principals. */
+/**
+ * The maximum number of permissions to remove ("cuts"). Each costs one search of the graph of IAM principals.
+ */
 const MAX_CUTS = 16;
 const MOVE_PROVIDERS_DATA =
   'The commands do not reach what a provider has encrypted through an XKS proxy. Copy that data here under NEW_KEY, and delete it there. If it stays there under a new external key, the provider can read it again.';
@@ -88,7 +94,8 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   const request = { ...asked, collectedAfter: new Map([['', collected]]) };
   // In a tenant's view, any path from another account leaves the answer unknown.
   const cuts = isYours ? [] : await cutPaths(request, level === 'not-known' ? [HIDDEN_ACCOUNT] : []);
-  // A quorum changes only who can take the key.
+  // A quorum of HSM administrators only limits who can extract the key, so it helps only against `for-ever`
+  // ("Yes, permanently").
   const quorum = level === 'for-ever' ? requireQuorum(request) : [];
   const keyHost = level === 'for-ever' && suitsKeyHost(asked) ? useKeyHost(request) : [];
   const inPlace = [...quorum, ...keyHost, ...(isYours ? [] : remediationsInPlace(request)), ...cuts];
@@ -126,8 +133,8 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
 }
 
 /**
- * Whether to recommend a key host. It protects against an attacker with root. Against a stolen server, manual
- * unsealing is better, unless the server already uses a key host.
+ * Whether to recommend a key host. A key host protects against an attacker with root. Against a stolen
+ * server, manual unsealing is better, unless the server already uses a key host.
  */
 function suitsKeyHost({ actors, levelRater, machine }: AdviceRequest): boolean {
   const groups = machine.seal.isOnKeyHost ? ['intruder', 'thief'] : ['intruder'];
@@ -135,15 +142,15 @@ function suitsKeyHost({ actors, levelRater, machine }: AdviceRequest): boolean {
 }
 
 /**
- * Joins the steps of the remediations. A shared step is kept only at its last position, where it serves them
- * all.
+ * Joins the steps of the remediations. A shared step is kept only at its last position, so that it runs once
+ * for all of them.
  */
 const stepsOf = (remedies: readonly Remediation[]): readonly string[] =>
   remedies.flatMap(({ steps }, index) =>
     steps.filter((step) => !remedies.slice(index + 1).some((later) => later.steps.includes(step))),
   );
 
-/** Returns the levels that a move should exceed, in the order in which they are tried. */
+/** Returns the levels that moving the data should improve on, in the order in which they are tried. */
 function levelsToExceed({ level, actors, levelRater }: AdviceRequest): readonly Level[] {
   return actors.every((actor) => isProviderOrGovernment(levelRater.judged, actor)) && isYes(level)
     ? ['not-known', level]
@@ -172,6 +179,7 @@ async function smallestOf(request: Trial, optional: readonly Remediation[], move
   return best;
 }
 
+/** Simulates the remediations, and returns a rater that computes answers for the result. */
 async function levelRaterAfter(request: Trial, remedies: readonly Remediation[]): Promise<LevelRater> {
   const found = remedies.reduce(
     (before, { changeSubject }) => changeSubject?.(before) ?? before,

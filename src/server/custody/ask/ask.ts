@@ -1,8 +1,8 @@
 /**
  * Assembles the answer to one custody question, such as "can the provider read this bucket?". The answer has
  * a level ("Yes, permanently" to "No"), how the access works, who would notice it, and one next step. Its
- * input is a `Standing`: the evaluated position of the actor that the question is about
- * (../rate/level-rater.ts).
+ * input is a `Standing`, the result of the custody rules for the actor, which is the person, company or group
+ * that the question is about (../rate/level-rater.ts).
  */
 
 import type { Step } from '../../../base/aws/shapes/lockholm.ts';
@@ -27,9 +27,11 @@ const NO_CHANGE = 'No change would improve this answer while the data is in use.
 
 export interface Answer extends Rating, Notice {
   readonly because: string;
-  /** The next step as a sentence or, if there is none, why not. Empty for most answers of "No". */
+  /**
+   * The next step as a sentence or, if there is no step, the reason for that. Empty for most answers of "No".
+   */
   readonly next: string;
-  /** The answer after the next step. Absent if no step was found that raises the level. */
+  /** The answer after the next step. Absent if no step was found that improves the answer. */
   readonly after?: Rating;
   /** The commands and manual actions that make up the next step. */
   readonly steps: readonly string[];
@@ -37,6 +39,7 @@ export interface Answer extends Rating, Notice {
   readonly proof: readonly Step[];
 }
 
+/** Builds the answer. `calls` are the sequences of API calls by which principals can reach the data. */
 export function answerOf(standing: Standing, calls: readonly AccessPath[], advice?: Advice): Answer {
   const path = ['no', 'not-known'].includes(standing.level) ? undefined : pathOf(standing);
   return {
@@ -76,8 +79,8 @@ export function withoutAdvice(standing: Standing): string | undefined {
 }
 
 /**
- * If an actor with "No" or "Only through" could ever read the server's memory, returns a note on when that
- * ended.
+ * Returns a note on when the actor could last read the server's memory, if it ever could and its answer is
+ * now "No" or "Only through".
  */
 export function inUseNotes(
   actor: Actor,

@@ -2,8 +2,9 @@
  * Builds the custody advice for removing deleted data from all backups: which backups to delete, and how long
  * to wait for the others to expire.
  *
- * A backup repository holds the recovery points of all tenants, so one tenant's question never leads to
- * pruning it early. Instead, the steps give the date on which the repository's retention removes the data.
+ * A backup repository (the continuous backup) holds the data of all tenants, so the advice to one tenant
+ * never suggests pruning the repository early. Instead, the steps give the date on which the repository's
+ * retention removes the data.
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
@@ -29,6 +30,7 @@ const ERASE_BUCKET = [
 
 export const ERASE_REPLACED = 'Erase the folder "replaced" in the data folder.';
 
+/** The steps that wait until PostgreSQL's logs, replicas and backups no longer have the deleted data. */
 const OUTLAST_HISTORY = [
   'lockholm custody declare --database-days DAYS',
   'Wait for that many days, after which the database and its backups must keep no deleted row.',
@@ -55,6 +57,7 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   const stalled = expiring.filter((each) => isOverdue(each, now));
   const expiries = expiring.map((each) => expiryOf(each, lastStored ?? now));
   const date = expiries.length > 0 && stalled.length === 0 ? dayAfter(Math.max(...expiries)) : undefined;
+  // The backups that never expire, and so must be deleted.
   const lasting = [
     ...backups.filter(({ kind }) => kind !== 'repository'),
     ...holding.filter((each) => !hasRetention(each)),
@@ -62,7 +65,7 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   const steps = [
     ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
     ...(all.some(({ id }) => id === REPLACED_DATA) ? [ERASE_REPLACED] : []),
-    // A new backup comes first, so that the data is never without one.
+    // A new backup comes first, so that deleting the others does not leave the server without a backup.
     ...(lasting.length > 0 && !repositories.some(hasRetention) ? ['lockholm backup create NEW_FOLDER'] : []),
     ...lasting.flatMap(deletionSteps),
     ...stalled.map(stalledStep),
@@ -73,15 +76,18 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
 }
 
 /**
- * Returns when a backup's retention removes the data that existed until `lastStored`, or undefined if it
- * never does.
+ * Returns when a backup's retention removes the data that existed until `lastStored`, or undefined if no such
+ * date can be promised.
  */
 export const endOfCopies = (backup: KnownBackup, lastStored: number, now: number): number | undefined =>
   backup.kind === 'repository' && hasRetention(backup) && !isOverdue(backup, now)
     ? expiryOf(backup, lastStored)
     : undefined;
 
-/** Returns when the data of `time` expires: once the following daily snapshot is older than the retention. */
+/**
+ * Returns when the data that existed at `time` expires: once the following daily snapshot is older than the
+ * retention.
+ */
 const expiryOf = ({ days = 0 }: KnownBackup, time: number): number => time + (days + 1) * DAY_MS + DELAY_MS;
 
 const hasRetention = ({ days }: KnownBackup): boolean => days !== undefined;
@@ -89,7 +95,7 @@ const hasRetention = ({ days }: KnownBackup): boolean => days !== undefined;
 /**
  * Whether pruning has stopped or fallen behind, so that no expiry date can be promised. A delay cannot be
  * detected for a repository in a bucket. Its record always shows the time of its first recovery point,
- * because the bucket's provider may keep that.
+ * because the bucket's provider may keep pruned data.
  */
 const isOverdue = (repository: KnownBackup, now: number): boolean =>
   repository.isPruningStopped ??

@@ -1,7 +1,7 @@
 /**
  * Builds the table that compares the encryption options ("ways") on this server. It simulates a new key of
  * each kind, and evaluates whether the main parties, such as the provider or a government, could read data
- * under it.
+ * under that key.
  */
 
 import {
@@ -55,7 +55,7 @@ export const toReader = (party: RatedParty): Reader => ({
   ...toApiRating(party),
 });
 
-/** One party's answers for all encryption options, in the order of `wayIdValues`. */
+/** One party's answers for all encryption options, in the order of the table's rows (`wayIdValues`). */
 interface Column extends RatedParty {
   readonly ratings: readonly Rating[];
 }
@@ -64,6 +64,7 @@ interface Column extends RatedParty {
 export async function compareEncryption(sources: ReporterParts): Promise<CompareEncryptionResponse> {
   const account = sources.viewer ?? FIRST_ACCOUNT;
   const collector = await Collector.open(sources);
+  // One evaluation for each encryption option.
   const ladders = await Array.fromAsync(wayIdValues, async (id) => {
     const found = optionSubject(id, account, sources.now());
     return new LevelRater(await collectEvidence(sources, collector, found), found.subject);
@@ -97,8 +98,8 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
 }
 
 /**
- * Returns a column for each main party of any option. External principals get one only if an answer about
- * them is not "No".
+ * Returns a column for each main party that occurs under any option. External principals (`strangers`) get a
+ * column only if an answer about them is not "No".
  */
 function columnsOf(ladders: readonly LevelRater[]): readonly Column[] {
   const columns = new Map<string, Column>();
@@ -135,6 +136,7 @@ function conclusionOf(columns: readonly Column[], audience: Audience): string {
         asked.every(({ ratings }) => holds(ratings[row]?.level ?? 'not-known')),
     );
   const safe = firstWay(isSafe);
+  // The first option under which they cannot obtain the key. `for-now` means "Yes, until revoked".
   const keepsKey = firstWay((level) => level === 'for-now' || isSafe(level));
   if (safe === undefined)
     return 'In this deployment, no encryption option is known to prevent access by the provider and governments.';

@@ -1,8 +1,9 @@
 /**
  * Accounts for copies of the data that a custody question is about (the "subject"). The data may have been
- * re-encrypted under another key, or copied to another bucket or pool of volume blocks, and a key may have
- * left its HSM cluster. Each such destination is evaluated too. A party that can read a copy gets a "doubt":
- * a fact that makes its answer for the original at best "Not known".
+ * re-encrypted under another key, or copied to another bucket or "pool" (the volumes and snapshots that share
+ * stored blocks), and a key may have left its HSM cluster. Each such destination is evaluated too. A party
+ * that can read a copy gets a "doubt": an input to the custody rules that makes the party's answer for the
+ * original data at best "Not known".
  */
 
 import { actorsOf } from '../../../custody/actors.ts';
@@ -60,8 +61,8 @@ export async function collectWithCopies(parts: Parts, found: FoundSubject): Prom
 }
 
 /**
- * Returns every other subject that holds some of this one's data. The switch is exhaustive, so a new kind of
- * subject must define how its data can leave.
+ * Returns every other subject that holds some of this subject's data. The switch is exhaustive, so a new kind
+ * of subject must define how its data can leave.
  */
 async function holdersOf(
   sources: Sources,
@@ -75,8 +76,8 @@ async function holdersOf(
         since: 0,
         key: '',
       }));
-    // The collector already follows a key from its cluster into KMS. A resource is evaluated by its keys
-    // alone.
+    // The collector already follows a key from its cluster into KMS. A `resource` of another service is
+    // evaluated by its keys alone.
     case 'hsm-key':
     case 'resource':
       return [];
@@ -96,8 +97,8 @@ async function destinationsOf(
   { kind }: FoundSubject,
   places: readonly RelatedPlace[],
 ): Promise<readonly Destination[]> {
-  // For a key, follow what it has encrypted. For other subjects, follow their buckets or pools, including
-  // their sources, whose other copies have the same content.
+  // For a key, follow what the key has encrypted. For other subjects, follow their buckets or pools. Also
+  // follow the places that they were copied from, because other copies from there have the same content.
   const starts = places.filter(
     (place) => (place.kind === 'key') === (kind === 'key') && place.relation !== 'twin',
   );
@@ -106,11 +107,12 @@ async function destinationsOf(
   // A copy under another name in the same bucket is covered, unless the subject is a single object.
   const covered = new Set(kind === 'object' ? [] : own);
   const found = new Map<string, Destination>();
+  // For each destination, the audit log records the times of the first and the last copy.
   for (const [source, since] of queue)
     for (const { holder: place, of, first, last } of await deliveries(copiesTopic(source))) {
       const from = Math.max(first, since);
       if (last < since || covered.has(place) || (found.get(place)?.since ?? Infinity) <= from) continue;
-      // Skip in-place re-encryption, because an object's own row already lists its earlier keys.
+      // Skip in-place re-encryption, because an object's database row already lists its earlier keys.
       if (of === IN_PLACE && own.includes(place)) continue;
       if (found.set(place, { place, since: from, key: of }).size > MAX_DESTINATIONS)
         return [...found.values()];
@@ -191,8 +193,8 @@ async function namedDoubts(parts: Parts, found: FoundSubject, name: string): Pro
 }
 
 async function copyDoubts(parts: Parts, found: FoundSubject, copy: FoundSubject): Promise<readonly Fact[]> {
-  // Omit the copy's migration sources: they have had the migrated data, but not data that was copied in
-  // later.
+  // Omit the systems from which the destination was migrated (`exposures`). They have had the migrated data,
+  // but not data that was copied in later.
   const collected = await unlessRefused(parts.collect({ ...copy, caller: found.caller, exposures: [] }));
   if (collected === undefined) return untraced(parts);
   const doubt = {
@@ -215,6 +217,7 @@ function hasUnknownHolder({ facts }: Collected): boolean {
   );
 }
 
+/** Returns a doubt about every party, for a copy that cannot be followed. */
 const untraced = ({ collector, sources }: Parts): readonly Fact[] =>
   collector.callers.doubtFacts(ANYBODY, {
     because: 'may have access to a copy that this report cannot trace',
@@ -228,7 +231,10 @@ const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
     throw error;
   });
 
-/** Returns a doubt for each party that may read the copy. If only a group can, all its members count. */
+/**
+ * Returns a doubt for each party that may read the copy. If only a group of parties can read it, all its
+ * members count.
+ */
 function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Doubt): readonly Fact[] {
   const levelRater = new LevelRater({ facts }, subject);
   // For the original, governments are evaluated without the owner's own parties, so do the same for the copy.

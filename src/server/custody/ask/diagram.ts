@@ -20,13 +20,17 @@ import { capitalize, joinWords, partyText } from '../text/party-names.ts';
 import { callStep, gainText, reasonsOf } from '../text/proof-steps.ts';
 import type { Change } from './advice.ts';
 
+/** The input of a diagram. */
 export interface Drawing {
   readonly levelRater: LevelRater;
   readonly actor: Actor;
+  /** The actor's answer, and the evaluation behind it. */
   readonly standing: Standing;
   /** The label of the data. */
   readonly what: string;
+  /** The sequences of API calls by which principals can reach the data. */
   readonly calls: readonly AccessPath[];
+  /** The recommended changes. */
   readonly changes: readonly Change[];
 }
 
@@ -66,8 +70,10 @@ const kinds: Readonly<Record<string, NodeKind>> = {
 
 const atomOf = ({ conclusion }: Step): Atom => withoutOpening(conclusion);
 
+/** Builds the nodes of one diagram. */
 class Graph {
   readonly #drawing: Drawing;
+  /** Returns the proof of a conclusion if the actor can reach that conclusion without help. */
   readonly #alone: (atom: Atom) => Step | undefined;
   readonly #nodes = new Map<string, DiagramNode>();
   /** The changes that are not drawn yet. Each is shown at the first step that it removes. */
@@ -144,6 +150,7 @@ class Graph {
     return this.#add({ Id: member(party), Kind: 'party', Label, Needs: IsReached ? [ACTOR] : [], IsReached });
   }
 
+  /** Labels a node with the recommended changes that would block it, unless they are already drawn. */
   #cut(isRemovedBy: (change: Change) => boolean): Pick<DiagramNode, 'CutBy'> {
     const cutting = [...this.#unplaced].filter(isRemovedBy);
     for (const change of cutting) this.#unplaced.delete(change);

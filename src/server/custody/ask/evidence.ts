@@ -1,7 +1,7 @@
 /**
- * Collects the custody facts that an answer is based on, including any changes that the question simulates.
- * If a key is disconnected, locked or awaiting import, it also collects the facts that would hold once the
- * key is in use again.
+ * Collects the facts (statements about the server, such as who is root on it) from which a custody answer is
+ * computed, including any changes that the question simulates. If a key is disconnected, locked or awaiting
+ * import, it also collects the facts that would hold once the key is in use again.
  */
 
 import type { Facts } from '../../../custody/facts.ts';
@@ -26,7 +26,7 @@ import {
 import { collectWithCopies } from './data-copies.ts';
 
 export interface CollectedEvidence extends Collected, Evidence {
-  /** The API access paths that belong to `factsInUse`. */
+  /** The API access paths that would exist once the key is in use again, like `factsInUse`. */
   readonly pathsInUse?: Collected['paths'];
 }
 
@@ -39,6 +39,7 @@ export async function collectEvidence(
   found: FoundSubject,
   cuts?: RemovedPermits,
 ): Promise<CollectedEvidence> {
+  // `subject.supposed` has the simulated changes, and `stores` the simulated state of custom key stores.
   const collectAs = (subject: FoundSubject, stores?: 'connected' | 'disconnected') => {
     const { machine, people } = shared.custodianContext;
     const hardwareOf = (account: string) => findHardware(sources, account, machine);
@@ -49,6 +50,7 @@ export async function collectEvidence(
     const collector = server.withHsms(subject.supposed?.hasQuorum ? simulateQuorum(hsms) : hsms);
     const collect = async (each: FoundSubject, ofCopies?: FactsOfCopies) => {
       const collected = await collector.collect(each, cuts, ofCopies);
+      // In a tenant's report, this rejects a subject that the tenant may not ask about.
       await sources.admit?.(each, collected);
       const facts = simulateFacts(collected.facts, each);
       return {

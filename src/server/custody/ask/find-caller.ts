@@ -1,6 +1,9 @@
 /**
- * Resolves the name in a custody question to an API caller: an account, a token issuer, a user or a role.
+ * Resolves the name in a custody question to an API caller: an account, an OIDC issuer, a user or a role.
  * ../rate/find-actors.ts resolves all other names, such as `provider`.
+ *
+ * A caller is identified by its `origin`: an account ID, an issuer, or the ARN of a user or role. `viewer` is
+ * the account of the tenant who asks, and is undefined for the operator.
  */
 
 import { ANY_ACCOUNT, ANYBODY, HIDDEN_ACCOUNT } from '../../../custody/names.ts';
@@ -25,8 +28,9 @@ export async function findCaller(sources: Sources, who: string): Promise<NamedCa
   if (who === HIDDEN_ACCOUNT && viewer !== undefined) return { origin: who };
   if (isActorKind(who)) return undefined;
   const person = parsePerson(who);
-  // A user or role that is declared as a party is resolved as that party. Accounts are always resolved here,
-  // because their ID and name must mean the same party.
+  // If the operator has declared this user or role as a party of the report, leave the name to
+  // find-actors.ts. Accounts are always resolved here, because an account's ID and name must give the same
+  // answer.
   if (person?.principal && declared.some(({ about }) => about.party === who)) return undefined;
   if (person === undefined) return findByName(sources, who);
   const { account, principal } = person;

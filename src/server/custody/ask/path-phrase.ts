@@ -1,7 +1,8 @@
 /**
  * Summarizes a custody proof in one phrase that follows "can", such as "copy the key from this server's
- * memory". A proof is the tree of rule applications by which a party gets to the data. Every word comes from
- * a step of the proof, so the phrase cannot describe access that the facts do not support.
+ * memory". A proof is the tree of rule applications by which a person or company gets to the data. Every word
+ * comes from a step of the proof, so the phrase cannot describe access that the facts (the rules' input) do
+ * not support. In a proof's step, `because` lists the premises.
  */
 
 import type { Evaluation } from '../../../custody/evaluate-facts.ts';
@@ -22,6 +23,7 @@ import { ruleNumbers as rules } from '../../../custody/rules/clause.ts';
 import type { AccessPath, AccessStep } from '../collect/callers/access-path.ts';
 import { deviceWith } from '../collect/hsms/device.ts';
 
+/** Returns the first fact of this kind that the step relies on. */
 export const factOf = <Name extends FactName>(step: Step, name: Name): FactOf<Name> | undefined =>
   factsOfKind(step.facts, name)[0];
 
@@ -83,7 +85,8 @@ export function pathPhrase(
     case rules.wrappingRevealsMaterial:
       return `export the key through ${where}, with ${secretText(judged, credential)}`;
     case rules.credentialAllowsUse: {
-      // A credential is named only if it was found in a file, because moving that file ends the path.
+      // A credential is named only if it was found in a file, because the user can then block this access by
+      // moving the file.
       if (credential && factOf(credential, 'stored'))
         return `use ${used} through ${where}, with ${secretText(judged, credential)}`;
       return `use ${used} through ${entryPoint(judged, step).words}`;
@@ -144,6 +147,7 @@ function callPhrase({ steps, isCertain }: AccessPath): string {
   return isCertain ? phrase : `possibly ${phrase}`;
 }
 
+/** Whether only the tenant is root on the host or provides it. */
 const isYours = ({ world, parties }: Evaluation, host: string | undefined): boolean =>
   [...world.each('root'), ...world.each('provider')]
     .filter((fact) => fact.host === host && !parties.isSupposed(fact.party))
@@ -158,8 +162,8 @@ interface Location {
 }
 
 /**
- * Describes where a process runs. If a key host does not count as separate, its engines are listed on both
- * machines, so the machine in the proof is preferred.
+ * Describes where a process runs. If the report cannot confirm that a key host is a separate machine, the
+ * facts put the KMS engines on both machines. The machine in the proof is then preferred.
  */
 function locate(judged: Evaluation, process: string, step: Step): Location {
   const all = judged.world.each('proc');

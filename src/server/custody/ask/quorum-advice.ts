@@ -1,7 +1,7 @@
 /**
  * Explains in a custody answer why a quorum of HSM administrators does not protect the keys yet, and lists
  * the steps after which it does. A "gap" is a way around the quorum, such as an unlock code that one
- * administrator knows. A "family" is a cluster with all clusters restored from its backups.
+ * administrator knows. A "family" is an HSM cluster with all clusters restored from its backups.
  * ../collect/hsms/quorum-gaps.ts finds the gaps.
  */
 
@@ -65,7 +65,8 @@ const quorumsOf = ({ holdings }: Collected): readonly FamilyQuorum[] => [
 ];
 
 /**
- * Returns the server backups that bypass the quorum, each with the time at which it stops doing so, if known.
+ * Returns the server backups that bypass the quorum, each with the time at which it stops bypassing the
+ * quorum, if known.
  */
 function copiesOf({ serverBackups, lastCopied }: FamilyQuorum, { backups, facts }: Collected) {
   const now = Date.parse(facts.at);
@@ -111,7 +112,9 @@ function describeEarlierBackups(quorum: FamilyQuorum, collected: Collected): rea
   return [`one person may be able to open earlier backups, ${end}`];
 }
 
-/** Returns a paragraph for each quorum that is set, but does not count. */
+/**
+ * Returns a paragraph for each quorum that is configured, but that the report does not count as protection.
+ */
 export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
   quorumsOf(collected).flatMap((quorum) => {
     const reasons = [
@@ -124,12 +127,13 @@ export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
   });
 
 /**
- * Returns the change after which every quorum counts. Returns undefined if all already count, or one never
- * can.
+ * Returns the change after which every quorum counts. Returns undefined if all quorums already count as
+ * protection, or if no steps can make one of them count.
  */
 export function quorumAdvice(
   collected: Collected,
 ): { readonly what: string; readonly steps: readonly string[] } | undefined {
+  // The quorums that can still be bypassed.
   const open = quorumsOf(collected).filter((quorum) => quorum.gaps.length > 0 || hasEarlierBackups(quorum));
   const gaps = open.flatMap((quorum) => quorum.gaps);
   const copies = open.flatMap((quorum) => copiesOf(quorum, collected));

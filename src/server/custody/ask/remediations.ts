@@ -68,8 +68,8 @@ const without = (isGone: (fact: Fact) => boolean) => (facts: readonly Fact[]) =>
   facts.filter((fact) => !isGone(fact));
 
 /**
- * Whether the account's owner can remove the permission. Bucket ARNs name no account, so they are not
- * checked.
+ * Whether the account's owner can remove the permission. The ARNs of buckets and snapshots name no account,
+ * so their owner is not checked.
  */
 export const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
   kind !== 'identity policy' &&
@@ -125,7 +125,8 @@ export function remediationsInPlace(situation: Situation): readonly Remediation[
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
-  // No change to the seal's slots stops an attacker who has stolen the pre-shared key of a key host.
+  // No change to how the server is unsealed stops an attacker who has stolen the pre-shared key of a key
+  // host.
   const seal = machine.seal.isOnKeyHost ? [] : [closeSeal(machine, people, facts)];
   const byOperator = [moveCredentials(situation), ...seal, ...separateFiles(facts), ...turnOnTls(facts)];
   return [
@@ -142,6 +143,7 @@ export function remediationsInPlace(situation: Situation): readonly Remediation[
   ];
 }
 
+/** Rewords the steps for a tenant, who must ask the operator to perform them. */
 const leaveToOperator = (remedy: Remediation): Remediation => ({
   ...remedy,
   steps: remedy.steps.map((step) =>
@@ -187,8 +189,8 @@ export function requireQuorum({ collected }: Situation): readonly Remediation[] 
 }
 
 /**
- * Returns the remediation after which root on the server cannot take new material. Only the operator can
- * follow it.
+ * Returns the remediation after which root on the server cannot extract new key material. It is offered only
+ * to a reader who can configure the server.
  */
 export function useKeyHost({ machine, people, audience }: Situation): readonly Remediation[] {
   const advice = keyHostSteps(machine, people);
@@ -231,7 +233,8 @@ function removeCopies({ found, collected }: Situation): readonly Remediation[] {
     const material = found.keys.flatMap(({ materials }) => materials).find((each) => each.id === id);
     return material?.storagePeriods.at(-1)?.end?.time;
   });
-  // For each leftover, the last time at which a backup could copy it, or undefined if a backup still can.
+  // For each leftover, the last time at which a backup could copy it, or undefined if the leftover is still
+  // on the server.
   const times = [...deletions, ...earlier.map(({ lastStored }) => lastStored), ...collected.deletedSources];
   if (times.length === 0) return [];
   const known = times.filter((time) => time !== undefined);
@@ -270,8 +273,8 @@ const ERASE_OBJECTS = [
 ];
 
 /**
- * Returns the steps that erase rows under earlier keys. Re-encryption leaves no version under the old key,
- * but the source of a copied object may still be under it.
+ * Returns the steps that erase the database rows of objects under earlier keys. Re-encryption leaves no
+ * version under the old key, but the source of a copied object may still be under that key.
  */
 const eraseEarlierRows = ({ earlier = [] }: Pick<FoundSubject, 'earlier'>): readonly string[] => [
   ...new Set(
@@ -301,7 +304,7 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remediation[] {
 
 /**
  * Returns a function that replaces the subject's keys with one new key. The bucket, the parties and their
- * history are unchanged. A volume is evaluated as attached, because it is of no use otherwise.
+ * history are unchanged. A volume is evaluated as attached, because it must be attached to be used.
  */
 const underNewKey =
   (at: string, way: Way) =>
@@ -351,7 +354,8 @@ const moveToOwnServer = ({ found: { disk }, collected }: Situation): readonly st
 ];
 
 /**
- * Returns warnings not to create the new key in the same hardware HSM, because the simulation assumes that.
+ * Returns warnings not to create the new key in the same hardware HSM, because the simulation assumes a key
+ * outside that HSM.
  */
 const avoidDevices = ({ collected: { holdings, facts } }: Situation): readonly string[] =>
   [

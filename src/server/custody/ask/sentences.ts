@@ -1,7 +1,8 @@
 /**
  * Builds the two sentences that follow the level of a custody answer: how the actor (the person, company or
- * group in question) gets to the data, and whether the owner would notice. The input is the actor's
- * `Standing`, its evaluated position (../rate/level-rater.ts).
+ * group in question) gets to the data, and whether the owner would notice. The level is the answer itself,
+ * from "Yes, permanently" to "No". The input is a `Standing`, which has the actor's level and the evaluation
+ * behind it (../rate/level-rater.ts).
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -30,6 +31,7 @@ import {
   placeText,
 } from './path-phrase.ts';
 
+/** The most people or companies that a sentence lists by name. */
 const MAX_NAMES = 1;
 
 /**
@@ -41,6 +43,8 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
   const name = capitalize(nameOfActor(judged, actor));
   if (level === 'no') return reasonForNo(standing, name);
   if (level === 'not-known') return reasonForDoubt(standing, calls);
+  // `through` is set if access needs the owner: a legal order served on the owner, or the owner's
+  // reconnecting or reimporting the key.
   if (through === 'order')
     return `${name} would have to serve an order on you. No one else in its jurisdiction can read the data.`;
   const path = pathOf(standing);
@@ -151,7 +155,7 @@ export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Noti
     return {
       noticed: `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`,
     };
-  // The key host's records are read only once an intrusion is suspected, whichever path the answer shows.
+  // Use of a key host counts as unnoticed, because its logs are read only once an intrusion is suspected.
   if (isThroughKeyHost(standing) && isUnseen(standing)) return { noticed: 'You would not notice.' };
   // A log shows the credential that was used, and not who used it.
   const isBorrowed = step.because[0] && factOf(step.because[0], 'keeper') === undefined;

@@ -1,7 +1,7 @@
 /**
- * Implements `lockholm policy who-can`: lists the principals that can perform one action on a key, bucket or
- * disk, directly or by assuming roles. It searches the graph in ../collect/callers/reach.ts, in which a
- * "gate" is a resource with its policies.
+ * Implements `lockholm policy who-can`: lists the principals that can perform one action on a key, bucket,
+ * volume or snapshot, directly or by assuming roles. It searches the graph of IAM principals in
+ * ../collect/callers/reach.ts, in which a "gate" is a resource with its policies.
  */
 import { ServiceError } from '../../../base/errors.ts';
 import { parseKeyId } from '../../../base/ids.ts';
@@ -20,7 +20,10 @@ import { findSubject } from '../subjects/subjects.ts';
 export interface Permitted {
   /** The ARN of the key or bucket. */
   readonly arn: string;
-  /** Each principal's path, keyed by its name. Direct paths come first, and paths with conditions last. */
+  /**
+   * The API calls by which each principal gets the permission, keyed by the principal's name. Direct paths
+   * come first, and paths with conditions last.
+   */
   readonly paths: ReadonlyMap<string, Path>;
 }
 

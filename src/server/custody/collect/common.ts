@@ -31,39 +31,49 @@ import { Stolen, theftWarnings } from './secrets/stolen.ts';
 import type { Credentials, FilesTogether, KnownBackup, Machine, Sources } from './sources.ts';
 
 export interface Common {
+  /** Describes who has access through the API. */
   readonly callers: Callers;
+  /** The rules for multi-party approval, if the server has any. */
   readonly custodians: RulesRecord | undefined;
   readonly disks: Disks;
   readonly proxies: XksProxies;
+  /** The declarations, indexed for lookup. */
   readonly people: People;
   /** The declarations in effect, after `checkDeclarations` has corrected or dropped invalid ones. */
   readonly declared: readonly Fact[];
   readonly warnings: readonly string[];
   readonly machine: Machine;
+  /** The IDs of the domain keys, under which the server encrypts stored key material. */
   readonly domainKeys: readonly number[];
   readonly backups: readonly KnownBackup[];
+  /** For each folder, disk or bucket, what else is stored in it, such as the seal beside a backup. */
   readonly filesTogether: readonly FilesTogether[];
+  /** The providers of external object storage that have held objects. */
   readonly contentProviders: readonly ContentProvider[];
   readonly credentials: readonly Credentials[];
   readonly accounts: ReadonlyMap<string, Account>;
   readonly erasurePending: boolean;
+  /** Whether any disclosure under a legal order is on record. */
   readonly hasNotices: boolean;
+  /** Who had access to the server in each period of its history. */
   readonly accessPeriods: readonly AccessPeriod[];
   readonly history: readonly DeclaredSince[];
+  /** Changes of declarations that are in the audit log, but missing from the database. */
   readonly lostDeclarations: readonly DeclarationsEntry[];
+  /** The HSM clusters that could not be asked for their key exports. */
   readonly unreachable: UnreachableClusters;
   /** Undefined unless the operator has reported a theft. */
   readonly stolen: Stolen | undefined;
 }
 
 /**
- * Reads the shared state. If `again` is set, the HSMs are not queried again. If `reach` is given, that graph
- * of principals is reused.
+ * Reads the shared state. If `again` is set, as for the later pages of a report, the HSMs are not queried
+ * again. If `reach` is given, that graph of principals is reused.
  */
 export async function readCommon(sources: Sources, again: boolean, reach?: Reach): Promise<Common> {
   const { rows } = sources;
-  // Read the audit log before the rows. Otherwise a declaration that is recorded in between looks like a lost
-  // row.
+  // Read the audit log before the database. Otherwise a declaration that is recorded in between would seem to
+  // be missing from the database.
   const entries = await sources.declarationsEntries();
   const [own, domainKeys, recordedBackups, credentials, accounts, erasurePending, history] =
     await Promise.all([

@@ -1,7 +1,7 @@
 /**
- * Step 4 of `Collector.collect`: adds the custody facts that are computed from the facts of the earlier
- * steps. For example, an attacker who steals a machine can read every place that those facts put on that
- * machine.
+ * Step 4 of `Collector.collect`: adds the custody facts (statements about the system, which are the input of
+ * the report's rules) that are computed from the facts of the earlier steps. For example, an attacker who
+ * steals a machine can read every storage place that those facts put on that machine.
  */
 
 import type { Fact } from '../../../custody/facts.ts';

@@ -31,14 +31,16 @@ export type SubjectKind = (typeof subjectKinds)[number];
 
 export interface FoundSubject extends Question {
   readonly kind: SubjectKind;
-  /** The name used in facts and reports. */
+  /** The name used in the custody report. */
   readonly name: string;
   readonly account: AccountId;
   readonly aliases: readonly string[];
   /** For a bucket or an object, the materials that its content is encrypted under. */
   readonly under: readonly ObjectsUnder[];
   readonly cluster?: ClusterRecord;
-  /** The changes that a question or a recommendation simulates, in addition to any changes to `keys`. */
+  /**
+   * The changes that a question or a recommendation simulates, in addition to any simulated keys in `keys`.
+   */
   readonly supposed?:
     | {
         readonly isDisconnected?: boolean;

@@ -1,7 +1,7 @@
 /**
- * Step 2 of `Collector.collect`: gathers the custody facts that follow directly from the server's state, for
- * one key, bucket or other subject. They describe its machines, people, secrets, API callers, backups and
- * HSMs.
+ * Step 2 of `Collector.collect`: gathers the facts (statements that the custody rules take as input) that
+ * follow directly from the server's state, for one key, bucket or other subject. They describe its machines,
+ * people, secrets, API callers, backups and HSMs.
  */
 
 import { recorded, withBasis } from '../../../custody/basis.ts';
@@ -23,9 +23,9 @@ import { secretFacts } from './secrets/secrets.ts';
 import { keyUseFacts, type SubjectContext } from './subject.ts';
 
 /**
- * Returns the facts. The order matters where two facts describe one party or process, because lookups take
- * the first. So the declarations come first, then the machines that run the engines, then the server, and
- * then the rest.
+ * Returns the facts. The order matters where two facts describe the same person, company or process, because
+ * lookups take the first. So the operator's declarations come first, then the machines that run the KMS
+ * engines, then the server, and then the rest.
  */
 export async function gatherFacts(context: SubjectContext): Promise<readonly Fact[]> {
   const { sources, people, machine, callers, related, owners, outsiders, tenants, backupGroups } = context;

@@ -1,6 +1,7 @@
 /**
- * The input of the custody collector: a subject (the key, bucket, object, volume or cluster to evaluate),
- * with the keys that protect it now and those that protected it before.
+ * The input of the collector, which gathers the facts for the custody report: a subject (the key, bucket,
+ * object, volume or cluster to evaluate), with the keys that protect it now and those that protected it
+ * before.
  */
 
 import type { Exposure } from '../../../base/aws/migration.ts';
@@ -16,8 +17,8 @@ export interface Question {
   readonly keys: readonly KeyHistory[];
   readonly caller?: NamedCaller | undefined;
   /**
-   * The materials that protect a bucket or object. Absent for a key, which is evaluated with all its
-   * materials.
+   * The IDs of the key materials that protect a bucket or object. Absent for a key, which is evaluated with
+   * all its materials.
    */
   readonly materials?: readonly string[];
   /** The other materials that the subject's objects were encrypted under before. */
@@ -32,11 +33,12 @@ export interface Question {
   readonly contentSince?: number;
   /** Set for an empty bucket whose deleted objects are still on the disk or in a backup. */
   readonly isEmptied?: boolean;
-  /** The keys of the buckets that the report is about. */
+  /** The buckets that the report is about, each with the key that encrypts its objects' metadata. */
   readonly bucketKeys?: readonly BucketKeyOf[];
   readonly disk?: DiskSubject | undefined;
   /**
-   * The disks that may have content of `disk`, or the attached volumes of a key. The collector fills this in.
+   * The volumes and snapshots ("disks") that may have content of `disk`, or the attached volumes of a key.
+   * The collector fills this in.
    */
   readonly relatives?: readonly Disk[];
   /**
@@ -61,8 +63,8 @@ export interface NamedCaller {
 
 export interface DiskSubject extends Disk {
   /**
-   * The remediation that is being simulated. `replaced` means that the owner has deleted all earlier copies
-   * of the disk. `expired` means that no backup has its deleted sources any more.
+   * The recommended change that is being simulated. `replaced` means that the owner has deleted all earlier
+   * copies of the disk. `expired` means that no backup has its deleted sources any more.
    */
   readonly supposed?: 'replaced' | 'expired';
   /** Whether to evaluate the replacement as attached, even if this disk is not. */
@@ -75,10 +77,10 @@ export interface EarlierMaterial {
   readonly under: { readonly key: KeyHistory; readonly material: string } | undefined;
   /**
    * The last time at which the database had a row under the material, in milliseconds since the epoch.
-   * Undefined while it may still have one.
+   * Undefined while the database may still have such a row.
    */
   readonly lastStored: number | undefined;
-  /** Whether an object was only rewrapped, and so still has the data key from that time. */
+  /** Whether an object kept its data key, which was only encrypted again under another KMS key. */
   readonly isRewrapped: boolean;
   /**
    * The bucket that may still serve content under this material, as an older version or as the source of a
@@ -87,7 +89,9 @@ export interface EarlierMaterial {
   readonly servedBy?: StoredBucket | undefined;
 }
 
-/** A bucket that the content has been in. Its readers count even after the last row there is erased. */
+/**
+ * A bucket that the content has been in. Its past readers count even after the content has been erased there.
+ */
 export interface EarlierBucket {
   /** Undefined if the history was truncated, or if the key used there is hidden from the tenant who asks. */
   readonly name: string | undefined;
@@ -97,6 +101,7 @@ export interface EarlierBucket {
   readonly isVisible: boolean;
 }
 
+/** A migration from another system, which has had the data or its data keys. */
 export interface SubjectExposure extends Exposure {
   /** Set if the key was not migrated itself, but was the destination of a ReEncrypt from a migrated key. */
   readonly isInherited?: boolean;

@@ -37,7 +37,7 @@ export interface Machine {
   readonly endpoint: string;
   /** Whether clients of other machines can connect. */
   readonly listensBeyondHost: boolean;
-  /** The seal, described by its weakest slot. */
+  /** The seal file, and the ways in which it can be unsealed. */
   readonly seal: {
     readonly path: string;
     /** Whether the file exists now. It can be removed once the server has started. */
@@ -58,11 +58,11 @@ export interface Machine {
     /** The current and former slots that a quorum, a PKCS#11 token or another service can open. */
     readonly heldSlots?: readonly string[];
     /**
-     * The steps that remove old seals and slots from the machine. Set only if those can still unseal
-     * automatically.
+     * The steps that remove old seals and slots from the machine. Set only if those old seals can still
+     * unseal automatically.
      */
     readonly earlierSealSteps?: readonly string[];
-    /** When its root key was last replaced, in milliseconds since the epoch. */
+    /** When the seal's root key was last replaced, in milliseconds since the epoch. */
     readonly rotated?: number;
   };
   /** Ids of the access keys whose secrets are in the data folder's credentials file. */
@@ -104,7 +104,10 @@ export interface KnownBackup {
   readonly id: string;
   readonly path: string;
   readonly created: number;
-  /** Absent for an on-demand backup. `unknown` stands for backups whose records a rollback may have lost. */
+  /**
+   * `repository` is the continuous backup, and `database` is PostgreSQL's own history. The kind is absent for
+   * an on-demand backup. `unknown` stands for backups whose records a rollback may have lost.
+   */
   readonly kind?: 'repository' | 'unknown' | 'database';
   /**
    * A repository's retention in days. Data stays for up to a day longer, because whole days are pruned.
@@ -114,7 +117,8 @@ export interface KnownBackup {
   /** Set while damage keeps the repository from being pruned, so that nothing in it expires. */
   readonly isPruningStopped?: true;
   /**
-   * The HSM clusters that the backup has images of, by ID, and whether the seal decrypts any of those images.
+   * For each HSM cluster whose files are copied into the backup (as "images"), whether the seal decrypts any
+   * of those images. The key is the cluster's ID.
    */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
   /**
@@ -128,9 +132,9 @@ export interface KnownBackup {
     readonly since: number;
     readonly hostOpens: boolean;
   }[];
-  /** For the off-site backup, the parties that have it. The server's user is not among them. */
+  /** For the off-site backup, the people and companies that have it. The server's user is not among them. */
   readonly holders?: readonly string[];
-  /** Undefined for a repository, and if the end was not recorded. */
+  /** When the backup was finished. Undefined for a repository, and if the end was not recorded. */
   readonly completed: number | undefined;
   readonly domainKeys: readonly number[];
   readonly deleted:
@@ -159,6 +163,7 @@ export interface FilesTogether {
   readonly has: readonly string[];
 }
 
+/** An access key, without its secret. */
 export interface Credentials {
   readonly account: AccountId;
   readonly accessKeyId: string;
@@ -171,7 +176,7 @@ export interface Sources {
   readonly viewer?: AccountId;
   readonly now: () => number;
   readonly machine: () => Promise<Machine>;
-  /** Whether other servers share the store, each with its own clock. */
+  /** Whether other servers share the database, each with its own clock. */
   readonly isNode?: boolean | undefined;
   readonly declared: readonly Declared[];
   /**
@@ -186,29 +191,31 @@ export interface Sources {
   /** Returns all completed backups, including deleted ones. */
   readonly backups: () => Promise<readonly KnownBackup[]>;
   readonly filesTogether: () => Promise<readonly FilesTogether[]>;
-  /** Returns the ids of the keys in the domain state. */
+  /** Returns the IDs of the domain keys, under which the server encrypts stored key material. */
   readonly domainKeys: () => Promise<readonly number[]>;
   /** Returns when the oldest session key that is still accepted was created. */
   readonly sessionKeysSince: () => number;
   /** Whether the data folder was created with `--dev`. */
   readonly isDevFolder: () => boolean;
   /**
-   * Returns the token issuers whose signing keys come from files. For other accounts' files, a tenant gets
+   * Returns the OIDC issuers whose signing keys come from files. For other accounts' files, a tenant gets
    * only the issuer's name.
    */
   readonly suppliedIssuers: () => MaybePromise<readonly SuppliedIssuer[]>;
   /** Returns warnings about the server, which every viewer may read. */
   readonly warnings: () => Promise<readonly string[]>;
-  /** Whether rows that were deleted are still to be erased from the store's files. */
+  /** Whether rows that were deleted are still to be erased from the database's files. */
   readonly erasurePending: () => Promise<boolean>;
   /** Whether the API process has cached a bucket key. `wrapped` is the wrapped key in base64. */
   readonly isBucketKeyOpen: (wrapped: string) => boolean;
   /** Whether the key material with this row ID is not in use yet, because it has not been backed up. */
   readonly isMaterialWithheld: (rowId: string) => boolean;
+  /** Returns how many ciphertexts, data keys and plaintexts a key has returned, from the audit log. */
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
+  /** Returns who has read or received something, from the audit log. `topic` is usually a resource's ARN. */
   readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
   /**
-   * Returns when permissions may last have changed. Absent for a tenant, whose graph lacks the other
+   * Returns when permissions may last have changed. Absent for a tenant, whose view lacks the other
    * accounts.
    */
   readonly permissionsChangedAt?: () => MaybePromise<number>;

@@ -38,7 +38,7 @@ export interface SubjectContext extends MachineContext, Common {
   readonly sources: Sources;
   /** The accounts that own the subject's keys. */
   readonly owners: readonly (AccountCredentials & { readonly id: AccountId })[];
-  /** The names by which custody facts refer to the owners of those accounts. */
+  /** The names by which the report refers to the owners of those accounts. */
   readonly tenants: readonly string[];
   /** The other accounts that can use one of the keys. */
   readonly outsiders: readonly AccountCredentials[];
@@ -103,7 +103,10 @@ export async function findContext(
   };
 }
 
-/** Returns the facts about the use of a key through the API. There are none unless the key is usable now. */
+/**
+ * Returns the facts (inputs of the custody rules) about the use of a key through the API. There are none
+ * unless the key is usable now.
+ */
 export function keyUseFacts(
   { machine, people, holdings, now }: SubjectContext,
   key: KeyHistory,
@@ -119,7 +122,10 @@ export function ownAccount({ people, credentials, accounts }: Common, id: Accoun
   return { id, tenant: people.tenantOf(id, accounts.get(id)?.name ?? ''), credentials: own };
 }
 
-/** Describes another account. Its owner has a name only if a party with its id or name is declared. */
+/**
+ * Describes another account. Its owner has a name only if the operator has declared a person or company under
+ * the account's ID or name.
+ */
 function otherAccount({ callers, credentials, proxies }: Common, id: string): AccountCredentials {
   const tenant = callers.partyOf(id);
   if (id === XKS_PROVIDER) return { id, tenant, credentials: proxies.credentials };
@@ -131,8 +137,8 @@ function otherAccount({ callers, credentials, proxies }: Common, id: string): Ac
 }
 
 /**
- * Finds the clusters that hold each material, and the material's exports. `known` has the lineage IDs of the
- * materials that come from this server's clusters.
+ * Finds the clusters that hold each material, and the material's exports. `known` has the lineage IDs
+ * (identifiers that all copies in HSMs share) of the materials that come from this server's clusters.
  */
 async function findHoldings({ hsm, rows }: Sources, { people }: Common, keys: readonly KeyHistory[]) {
   const holdings: ClusterWithMaterial[] = [];

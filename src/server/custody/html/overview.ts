@@ -20,7 +20,7 @@ import { shortName } from '../report/text.ts';
 import { namesOf } from '../text/party-names.ts';
 import { ratingCell } from './subject.ts';
 
-/** Renders the comparison of encryption options, with equal cells merged. */
+/** Renders the comparison of encryption options (`Ways`), with equal cells merged. */
 export function comparison(found: CompareEncryptionResponse): Html {
   const { Account, SetUp, Parties, Ways, Conclusion, Supposed } = found;
   const rows = Ways.map(({ Id, Name, About, Ratings }, row) => {

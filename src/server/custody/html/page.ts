@@ -31,6 +31,7 @@ import { figureList, folded, list, subjectSection } from './subject.ts';
 
 /** The parts of a page that are not in the report itself. */
 export interface PageExtras {
+  /** The comparison of encryption options. */
   readonly ways?: CompareEncryptionResponse;
   /** The worst answer about the subject that was asked for. */
   readonly answer?: AskCustodyResponse;
@@ -107,8 +108,8 @@ function answerSection(found: AskCustodyResponse): Html {
 }
 
 /**
- * Renders the access path for the first finding. It is shown above the subjects' sections, because those are
- * collapsed if there are several.
+ * Renders a diagram of how the data in the first finding can be accessed. It is shown above the subjects'
+ * sections, because those sections are collapsed if there are several.
  */
 function easiestPath({ subjects, validAt }: Report): Html {
   const subject = findingsOf(subjects)[0]?.subjects[0] ?? subjects[0];
@@ -127,7 +128,8 @@ ${unknown.map(({ about, assumed, names, declare }) => html`<tr><th scope="row">$
 }
 
 /**
- * Renders the claims about each encryption option, with the number of subjects in this report that use it.
+ * Renders a table that compares common claims about each encryption option with what is true in Lockholm.
+ * Each row also shows how many subjects use the option.
  */
 function crosswalkTable({ subjects }: Report): Html {
   return html`<table class="stacked"><thead><tr><th scope="col">Encryption option</th><th scope="col">Common claim</th><th scope="col">AWS states</th><th scope="col">In Lockholm</th><th scope="col">Why it differs</th></tr></thead><tbody>

@@ -13,7 +13,9 @@ import { capitalize, joinWords, partyText } from '../text/party-names.ts';
 import { pathSteps } from '../text/proof-steps.ts';
 
 /**
- * Returns one picture for each different path of the main parties, the easiest first. `what` labels the data.
+ * Returns one picture for each different path of the parties that the report shows by default, the easiest
+ * first. `subject` is the report's section about a key or bucket, `at` is the report's time, and `what`
+ * labels the data.
  */
 export function pathPictures(subject: SubjectReport, at: string, what: string): readonly Html[] {
   const levelRater = new LevelRater({ facts: { at, facts: subject.facts } }, subject.judged);
@@ -23,7 +25,7 @@ export function pathPictures(subject: SubjectReport, at: string, what: string): 
     const path = level === 'no' || level === 'not-known' ? undefined : pathOf(standing);
     return path ? [{ actor, level, others: path.others, steps: pathSteps(path.step, subject.paths) }] : [];
   });
-  // External principals come first, because their access is the least expected.
+  // External principals (`strangers`) come first, because their access is the least expected.
   const isExpected = ({ actor }: (typeof found)[number]) => Number(actor.kind !== 'strangers');
   found.sort((a, b) => isExpected(a) - isExpected(b) || compareLevels(a.level, b.level));
   const alike = Map.groupBy(found, ({ others, steps }) => JSON.stringify([others, steps]));

@@ -19,7 +19,7 @@ interface SectionOptions {
   readonly at: string;
   readonly id: string;
   readonly isOnly: boolean;
-  /** Whether the page already has the next step for these subjects. */
+  /** Whether the page already shows the recommended step for these subjects. */
   readonly isAnswered: boolean;
 }
 
@@ -63,6 +63,7 @@ const answersTable = (answers: readonly RatedParty[]): Html =>
 ${answers.map((each) => html`<tr><th scope="row">${each.name}<br><span class="note">${each.role}</span></th>${ratingCell(each, 'can read it')}</tr>\n`)}
 </tbody></table>`;
 
+/** The column headings for the three questions: key material (M), use (U) and plaintext (P). */
 const HEADS = { M: 'Can obtain the key', U: 'Can use the key', P: 'Sees data in transit' } as const;
 
 const questionsTable = ({ rows }: SubjectReport): Html =>

@@ -2,6 +2,9 @@
  * Lists the worst-case assumptions that a custody report had to make, because the operator has not declared
  * something that the server cannot observe, such as who hosts the machine. Each comes with the
  * `lockholm custody declare` command that would replace it.
+ *
+ * The input is the report's facts: statements such as "this person is root on that host", each marked as
+ * declared, assumed or otherwise established.
  */
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { OPERATORS_HOST, withDefaults } from '../../../custody/defaults.ts';
@@ -13,6 +16,7 @@ import { canHaveJurisdiction, undeclaredIssuers } from '../collect/parties/place
 import { tenantKinds } from '../text/party-names.ts';
 
 export interface Assumption {
+  /** The topic, such as `who is root on the machine`. */
   readonly about: string;
   readonly assumed: string;
   /** The names of the people, companies, machines or secrets concerned. */
@@ -43,14 +47,14 @@ export const isHostingAssumed = (all: readonly Assumption[], host: string): bool
   all.some(({ about, names }) => about === ABOUT_HOSTING && names.includes(host));
 
 /**
- * Returns the options of `lockholm custody declare` that the main parties still need, the most important
- * first.
+ * Returns the options of `lockholm custody declare` that are still needed for the operator, the hosting
+ * provider and the data's owner, the most important first.
  */
 export function missingOptions(all: readonly Assumption[]): readonly string[] {
   const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
   const options = [
-    // Skip `root`. Once administrators are named, it stands for their predecessors, to whom a new
-    // jurisdiction does not apply.
+    // Skip `root`. Once administrators are named, the placeholder `root` stands for their predecessors, to
+    // whom a new jurisdiction does not apply.
     ['--law LAW', SERVER_ROLES.filter((role) => role !== 'root')],
     ['--provider NAME', ['host-provider']],
     ['--law owner=LAW', tenantKinds],
@@ -65,7 +69,7 @@ export const declareCommand = (...options: readonly string[]): string =>
   ['lockholm custody declare', ...options.map(quoteForShell)].join(' ');
 /** Returns the command that declares a party's jurisdiction. */
 export const declareJurisdiction = (party: string): string => declareCommand('--law', `${party}=LAW`);
-/** Returns the command that declares who runs an issuer. */
+/** Returns the command that declares who runs an OIDC issuer. */
 export const declareIssuer = (issuer: string): string => declareCommand('--issuer', `https://${issuer}=NAME`);
 /** Returns the command that declares the only outside holder of a material. */
 export const soleHolderAdvice = (material: string, party = 'NAME'): string =>
@@ -154,7 +158,7 @@ const topics: readonly Topic[] = [
     assumed: 'one of the operator’s people',
     names: (facts) => {
       const declared = factsOfKind(facts, 'keeper').filter(({ basis }) => basis.basis === 'declared');
-      // The holders of the seal's slots and the suppliers of an issuer's keys always count, whatever is
+      // Everyone who can unseal the server, and the suppliers of an issuer's keys, always count, whatever is
       // declared.
       return assumedOf(facts, 'keeper')
         .filter(
@@ -207,7 +211,7 @@ export const assumptionsOf = (of: readonly Facts[]): readonly Assumption[] =>
     }),
   );
 
-/** Merges the assumptions of several subjects or pages, so that each question occurs once. */
+/** Merges the assumptions of several subjects or pages, so that each topic occurs once. */
 export function mergedAssumptions(all: readonly Assumption[]): readonly Assumption[] {
   const merged = new Map<string, Assumption>();
   for (const { about, assumed, names, declare } of all) {

@@ -31,8 +31,8 @@ export async function describeLog(tree: ReportTree): Promise<LogFacts> {
         .map((witness) => warningOf(witness, size)),
     };
   } catch (error) {
-    // Show only a TlogError's message, because tenants read this, and other errors may name the operator's
-    // machines.
+    // Show only the message of a TlogError (a failed verification of the log), because tenants read this
+    // warning, and other errors may name the operator's machines.
     const cause =
       error instanceof TlogError
         ? `The log does not match its own tree: ${error.message}`
@@ -62,8 +62,8 @@ export function checkpointAge({ time, journalEntries, checkpoint }: Report['vali
 }
 
 /**
- * Describes how the witnesses protect the log. They never improve an answer's `seenBy`, because the operator
- * may run them.
+ * Describes how the witnesses protect the log. Witnesses never change the report's statement on who would
+ * notice an access, because the operator may run them.
  */
 export function witnessSentence(validAt: Report['validAt']): string {
   const names = validAt.checkpoint?.witnesses ?? [];

@@ -11,10 +11,13 @@ import type { Sources } from '../collect/sources.ts';
 import type { ReportTree } from './checkpoint.ts';
 
 export interface ReporterParts extends Sources {
+  /** The audit log. */
   readonly journal: Pick<Journal, 'size' | 'read' | 'catchUp'>;
+  /** The audit log's Merkle tree, which provides checkpoints and signs reports. */
   readonly tree: ReportTree;
   /** Whether to answer as if this machine were switched off. */
   readonly isStopped?: boolean;
+  /** The changes to simulate, such as a disconnected key store. */
   readonly whatIf?: readonly WhatIf[];
   /** Called before each evaluation, to delay it or to refuse it with SubjectError. */
   readonly admit?: (found: FoundSubject, collected: Collected) => Promise<void>;

@@ -39,6 +39,7 @@ export interface RowReport {
   readonly hint?: string;
 }
 
+/** An answer, in its short form. */
 export interface Rating {
   readonly level: Level;
   /** Such as `Yes, until revoked` or `Only through 2 custodians`. */
@@ -51,12 +52,14 @@ export interface RatedParty extends Rating {
   /** A name that `custody ask` accepts. */
   readonly actor: string;
   readonly name: string;
-  /** Such as `can order the provider`. Only the main parties have one. */
+  /** Such as `can order the provider`. It is empty unless `isMain` is set. */
   readonly role: string;
   readonly group: PartyGroup;
+  /** Whether the report shows this party by default. */
   readonly isMain: boolean;
 }
 
+/** The history of one key material. */
 export interface LineageReport {
   readonly material: string;
   readonly events: readonly {
@@ -107,11 +110,11 @@ export interface SubjectReport {
   readonly notes: readonly string[];
   /** The notes that the answers depend on. Reports of version 0.5.0 lack this member. */
   readonly assumptions?: readonly string[];
-  /** Subjects in the same group have the same rows, except for their exposure periods. */
+  /** A hash that equivalent subjects share. They have the same `rows`, except for their exposure periods. */
   readonly group: string;
-  /** The level of each party, the main ones first. */
+  /** The answer for each party. The parties that are shown by default come first. */
   readonly answers: readonly RatedParty[];
-  /** The verdicts behind the levels. */
+  /** For each actor, the detailed results from which its answer follows. */
   readonly rows: readonly RowReport[];
   readonly exposed: readonly Exposure[];
   /** How parties outside the account can access the subject through the API. */
@@ -129,7 +132,10 @@ export interface SubjectReport {
   readonly cost: readonly Figure[];
   /** AWS's list price for a month of each key and set of HSMs that the subject needs. */
   readonly monthlyUsd: Readonly<Record<string, number>>;
-  /** The facts that the answers are derived from. They describe `judged`, the first subject of the group. */
+  /**
+   * The statements about the system ("facts") from which the answers are derived. They describe `judged`, the
+   * first subject of the group.
+   */
   readonly facts: readonly Fact[];
   /**
    * The facts once the subject's keys are connected, unlocked or imported again. Absent if the keys are in
@@ -153,7 +159,7 @@ export interface Omitted {
   readonly empty: boolean;
 }
 
-/** The newest checkpoint of the log when a report was made. */
+/** The newest checkpoint (a signed hash) of the audit log when a report was made. */
 export interface ReportCheckpoint {
   /** The signed note, with its cosignatures. */
   readonly note: string;
@@ -161,7 +167,7 @@ export interface ReportCheckpoint {
   readonly key: string;
   /** When it was signed. Earlier versions did not record it. */
   readonly time?: string;
-  /** The names of the witnesses that cosigned it. */
+  /** The names of the witnesses (external servers) that cosigned it. */
   readonly witnesses: readonly string[];
 }
 
@@ -187,7 +193,9 @@ export interface Report {
   readonly version: typeof REPORT_VERSION;
   readonly validAt: {
     readonly time: string;
+    /** The number of entries in the audit log. */
     readonly journalEntries: number;
+    /** The hash of the audit log's last entry, in hexadecimal. */
     readonly logHead: string;
     /** Absent if the server cannot sign checkpoints. */
     readonly checkpoint?: ReportCheckpoint;
@@ -208,7 +216,10 @@ export interface Report {
   /** Requested subjects that could not be reported on, with the reason. */
   readonly omitted: readonly Omitted[];
   readonly declared: readonly { readonly fact: string; readonly by: string; readonly at: string }[];
-  /** Earlier declarations. They still matter, because an exposure cannot be undone. */
+  /**
+   * The operator's earlier declarations about people and machines. They still matter, because an exposure
+   * cannot be undone.
+   */
   readonly declaredBefore: readonly {
     readonly from: string;
     readonly to: string;

@@ -1,6 +1,7 @@
 /**
  * The JSON schema (draft 2020-12) of the custody report, as `lockholm custody report --json` prints it.
- * report.ts documents the members.
+ * The report shows who can read each key, bucket or volume (each "subject"). report.ts and custody/answers.ts
+ * document the members.
  */
 import Type from 'typebox';
 import { partyGroupValues, theftItemKindValues } from '../../../base/aws/shapes/lockholm.ts';
@@ -17,7 +18,9 @@ const time = Type.String({ pattern: '^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+Z$' });
 const list = Type.Array;
 const ref = (name: string) => Type.Ref(`#/$defs/${name}`);
 
+/** Who would notice an access. */
 const sight = Type.Enum(['nobody', "the operator's log only", 'the tenant independently']);
+/** One minimal set of helpers with which a person or company gains access. */
 const way = object({
   needs: list(object({ letter: Type.Enum(['O', 'K', 'H', 'X', 'T']), count, of: list(text) })),
   approvals: Type.Optional(object({ k: count, of: list(text) })),
@@ -25,6 +28,7 @@ const way = object({
   place: Type.Optional(text),
   seenBy: sight,
 });
+/** The result for one actor and one question. */
 const verdict = {
   text,
   answer: Type.Enum(['alone', 'needs', 'nobody on record', 'not known']),
@@ -33,6 +37,7 @@ const verdict = {
   notKnown: Type.Optional(Type.Literal(true)),
   seenBy: Type.Optional(sight),
 };
+/** One actor's results: can it obtain the key material (M), use the key (U), or see plaintext (P)? */
 const row = object({
   actor: object({ id: text, kind: text, parties: list(text) }),
   cells: object({ M: ref('cell'), U: ref('cell'), P: ref('cell') }),
@@ -48,6 +53,7 @@ const answer = object({
   answer: text,
   how: text,
 });
+/** The history of one key material. */
 const lineage = object({
   material: text,
   events: list(
@@ -66,6 +72,7 @@ const lineage = object({
   sameAs: list(text),
   objects: Type.Optional(count),
 });
+/** A policy statement, grant or credential that allows a step. */
 const permit = object({
   kind: text,
   on: text,
@@ -104,7 +111,10 @@ const subject = object({
   cost: list(ref('figure')),
   monthlyUsd: { type: 'object', additionalProperties: money },
 });
-/** The data that equivalent subjects share. `facts` are about the first subject, `judged`. */
+/**
+ * The data that equivalent subjects share. `facts` are the input of the report's rules, and describe the
+ * first subject, `judged`.
+ */
 const group = object({
   judged: { oneOf: [object({ key: text }), object({ object: text })] },
   facts: list(ref('fact')),

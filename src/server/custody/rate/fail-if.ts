@@ -1,8 +1,8 @@
 /**
  * Parses and evaluates the conditions of `lockholm custody report --fail-if` (docs/audit/custody-report.md,
- * "Check the answers in CI"). A condition has the form `PARTY LEVEL`, such as `US government for-now`. It
- * holds for a key or bucket (a "subject") if that party's answer is the given level or a worse one, or is not
- * known.
+ * "Check the answers in CI"). A condition has the form `PARTY LEVEL`, such as `US government for-now`. The
+ * level `for-now` means "Yes, until revoked", and `for-ever` means "Yes, permanently". A condition holds for
+ * a key or bucket (a "subject") if that party's answer is the given level or a worse one, or is not known.
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -16,7 +16,7 @@ import { ratingOf } from './rating.ts';
 
 export interface Condition {
   readonly text: string;
-  /** Any name of a party that `custody ask` accepts, except those of users and roles. */
+  /** Any name of a person, company or group that `custody ask` accepts, except those of users and roles. */
   readonly party: string;
   readonly limit: Level;
 }
@@ -51,8 +51,8 @@ const invalidCondition = (text: string, why: string): ConditionError =>
   );
 
 /**
- * Returns each subject for which a condition holds. Throws ConditionError if no subject has a condition's
- * party, because the check would otherwise pass without testing anything.
+ * Returns each subject for which a condition holds. Throws ConditionError if a condition's party occurs in no
+ * subject's results, because the check would otherwise pass without testing anything.
  */
 export function breachesOf(
   { subjects, validAt }: Pick<Report, 'subjects' | 'validAt'>,
@@ -91,8 +91,8 @@ function rate(subject: SubjectReport, at: string, party: string): Rating | Subje
 }
 
 /**
- * Returns the answer for a party that the subject's facts do not name. It has the access of `anybody` and of
- * `any account`.
+ * Returns the answer for a party that has no connection with this subject. Such a party has the access of
+ * `anybody` and of `any account`.
  */
 function rateAbsent(subject: SubjectReport, at: string): Rating {
   const levelRater = new LevelRater(evidenceOf(subject, at), subject.judged);
@@ -102,8 +102,8 @@ function rateAbsent(subject: SubjectReport, at: string): Rating {
 }
 
 /**
- * Returns the worst rating of the actors. "Not known" outranks "Yes, until revoked" here, because the party
- * may have the key as well.
+ * Returns the worst answer among the actors, which are the people or groups that the condition's name
+ * matches. "Not known" outranks "Yes, until revoked" here, because the party may have the key as well.
  */
 function worstRating(levelRater: LevelRater, actors: readonly Actor[]): Rating {
   const worst = levelRater.placeWorst(actors).standing;

@@ -1,8 +1,8 @@
 /**
  * Resolves the name in a custody question to "actors": the people, companies or groups whose access is
- * evaluated. The name can be a declared party, a role in plain words (`hosting company`), or a government
- * (`US government`). If the question names a role that is not declared but may exist, such a party is
- * assumed.
+ * evaluated. The name can be a party (a person or company) that the operator has declared, a role in plain
+ * words (`hosting company`), or a government (`US government`). If the question names a role that is not
+ * declared but may exist, such a party is assumed.
  */
 
 import { nearest } from '../../../base/text/did-you-mean.ts';
@@ -22,10 +22,11 @@ const UNDER_EVERY_JURISDICTION =
   'Anyone with no declared jurisdiction is assumed to be subject to every jurisdiction.';
 
 export interface FoundActors {
+  /** Computes the answer for any of the actors. */
   readonly levelRater: LevelRater;
-  /** Has at least one entry, and several if the name is a kind that several parties share. */
+  /** The matching actors. There is at least one, and there are several if the name is a shared role. */
   readonly actors: readonly Actor[];
-  /** The facts that the question adds, such as a hosting company. */
+  /** The facts (inputs of the custody rules) that the question assumes, such as a hosting company. */
   readonly supposed: readonly Fact[];
   /** Notes about the party that the answer is about. */
   readonly notes: readonly string[];
@@ -101,8 +102,8 @@ function otherActors(judged: Evaluation, who: string): Named {
 const outsider = (id: string): Actor => ({ id, kind: id, parties: [], isOperators: false });
 
 /**
- * Returns the providers of the machines. If those are the administrators themselves, there is no hosting
- * company.
+ * Returns the providers of the machines. If the machines belong to their administrators, returns a hosting
+ * provider without any access.
  */
 function declaredProviders({ world, parties }: Evaluation, all: readonly Actor[]): Named {
   const others = world
@@ -175,9 +176,9 @@ interface Simulation {
 }
 
 /**
- * Returns the facts that assume a hosting or backup provider, which most servers have, if none is declared. A
- * provider that is declared without its machine is linked to the machine too, because the answer would
- * otherwise be a false "No".
+ * If the question is about a hosting or backup provider and none is declared, returns facts that assume such
+ * a provider, because most servers have one. A provider that is declared without its machine is linked to the
+ * machine too, because the answer would otherwise be a false "No".
  */
 function simulation(
   kinds: readonly string[],
@@ -218,8 +219,8 @@ function simulation(
 
 function unknownActor(who: string, all: readonly Actor[]): SubjectError {
   const names = [...new Set([...all.map(actorText), partyText('host-provider')])];
-  // Short names get no suggestion, because changing two letters gives an unrelated name.
-  // The documentation uses the short names of the groups, so a misspelling may be one of those.
+  // Suggest the short names of the groups too, because the documentation uses them. An input of under four
+  // letters gets no suggestion, because changing two letters gives an unrelated name.
   const known = [...jointGroups, ...names];
   const [near] = who.length < 4 ? [] : nearest(normalizeName(who), known.map(normalizeName));
   const law = parseJurisdiction(normalizeName(who));

@@ -7,9 +7,9 @@
  * key (U), or see plaintext (P)? Two further rules apply:
  *
  * - A government is evaluated without your own parties. Any government can compel its residents, so counting
- *   you would give the same "Yes" for every encryption option. If a government needs to serve an order on
- *   you, it gets "Only through you". A government that cannot compel you keeps those of your people who are
- *   declared to be in its jurisdiction, because it can compel them without you.
+ *   you would give the same "Yes" for every encryption option. A government that must serve an order on you
+ *   gets "Only through you". If a government cannot compel you, your staff in its jurisdiction still count,
+ *   because it can compel them without you.
  * - A "No" must hold while the data is in use. A disconnected key store keeps all parties out, but only until
  *   you need the data again. If reconnecting the key store or reimporting the key would change a "No", the
  *   answer becomes "Only through you".
@@ -44,7 +44,10 @@ import { sameActorIn } from './main-parties.ts';
 /** The facts about a subject, from which the custody rules derive who has access. */
 export interface Evidence {
   readonly facts: Facts;
-  /** The facts once its keys are connected, unlocked or imported again. Absent if they are in use now. */
+  /**
+   * The facts once the subject's keys are connected, unlocked or imported again. Absent if they are in use
+   * now.
+   */
   readonly factsInUse?: Facts | undefined;
   /** The owner's action that leads to `factsInUse`. The default is `reconnect`. */
   readonly resumedBy?: Resumption | undefined;
@@ -101,7 +104,8 @@ export class LevelRater {
   }
 
   /**
-   * Returns the standing of an actor, with both rules from the header applied. `only` selects one question.
+   * Returns the standing of an actor, with both rules from the header applied. `only` limits the result to
+   * one of the three questions.
    */
   place(actor: Actor, only?: Question): Standing {
     const own = this.own(this.withoutYours(actor), only);
@@ -112,7 +116,8 @@ export class LevelRater {
         isYes(ordered?.level ?? 'no') || isYes(this.#placeInUse(actor, only)?.level ?? 'no');
       return { ...own, isAlsoThroughYou };
     }
-    // If only your own parties may have kept a secret, the government still needs an order to you.
+    // Keep "Not known" only if an `unproven` fact causes it. If the cause is a secret that your own people
+    // may have kept, the government still needs an order to you.
     if (ordered?.level === 'not-known' && doubtAbout(this.judged.world, actor.parties)) return ordered;
     if (ordered && ordered.level !== 'no') return { ...ordered, level: 'only-through', through: 'order' };
     const inUse = this.#placeInUse(actor, only);

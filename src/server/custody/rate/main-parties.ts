@@ -35,6 +35,7 @@ import { actorText, partyText, UNDECLARED_AUTHORITY } from '../text/party-names.
 export const jointGroups = ['provider', 'intruder', 'thief', 'strangers'] as const satisfies PartyGroup[];
 export type JointGroup = (typeof jointGroups)[number];
 
+/** Matches the kinds of party that supply the operator, and so count as part of the provider. */
 const SUPPLIER = /-provider$|^(?:build|tls-endpoint)$/;
 
 export function groupOfParty(
@@ -86,8 +87,8 @@ export function mainParties(judged: Evaluation): readonly Actor[] {
 }
 
 /**
- * Returns the callers of XKS proxies as actors of their own, unless the provider has no other member. They
- * never have the key, and the joint answer for the provider would hide that.
+ * Returns the callers of XKS proxies as actors of their own, unless the provider has no other member. Those
+ * callers never have the key, and the joint answer for the provider would hide that.
  */
 function xksCallers(judged: Evaluation): readonly Actor[] {
   const hasCaller = judged.everybody.some((party) => judged.parties.kind(party) === XKS_PROVIDER);
@@ -154,7 +155,7 @@ const jointRoles: Readonly<Record<JointGroup, string>> = {
   strangers: 'other accounts and the public',
 };
 
-/** Returns the line below the name of a main party, or '' for other actors. */
+/** Returns the description that a table shows below the name of a default group, or '' for other actors. */
 export function roleOfActor(judged: Evaluation, { kind, parties }: Actor): string {
   if (parties.length === 1 && parties.every((party) => judged.parties.kind(party) === XKS_PROVIDER))
     return kind === 'authority' ? 'can order the provider' : 'calls your XKS proxy';

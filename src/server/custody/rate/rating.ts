@@ -31,7 +31,10 @@ export const rateParty = (levelRater: LevelRater, actor: Actor, isMain: boolean)
   ...ratingOf(levelRater.place(actor)),
 });
 
-/** Rates the main parties in their fixed order, and then all others, with the most access first. */
+/**
+ * Returns the answers for the groups that are shown by default, in their fixed order, and then for all other
+ * actors, with the most access first.
+ */
 export function rateEverybody(levelRater: LevelRater): readonly RatedParty[] {
   const main = mainParties(levelRater.judged);
   const others = actorsOf(levelRater.judged).filter(({ id }) => !main.some((actor) => actor.id === id));
@@ -83,13 +86,14 @@ export const hasCiphertext = ({ judged, actor }: Standing): boolean =>
 const MAX_WHOM_LENGTH = 48;
 
 /**
- * Returns whose help the actor needs, to follow "Only through". It is `you` only if every way needs the
- * owner.
+ * Returns whose help the actor needs, to follow "Only through". It is `you` only if every means of access
+ * needs the owner.
  */
 export function whomText(standing: Standing): string {
   const { level, through, ways, judged, actor, isAlsoThroughYou } = standing;
   if (level !== 'only-through' || through !== undefined) return 'you';
   const isYours = groupOfActor(judged, actor) === 'yours';
+  // The letter T marks a helper who is the data's owner (the tenant).
   const others = ways.filter(({ needs }) => isYours || needs.every(({ letter }) => letter !== 'T'));
   if (others.length === 0) return 'you';
   const sets = others.map((way) => new Set(helpersOf(standing, way)));

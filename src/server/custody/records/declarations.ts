@@ -2,8 +2,9 @@
  * Stores the history of declarations: the operator's statements for the custody report about things that the
  * server cannot observe, such as who administers a machine.
  *
- * A row is added whenever the declarations, the suppliers of issuers' keys, the server's user or its host
- * have changed. Rows are never deleted, because the report must show who could have copied a key in the past.
+ * A database row is added whenever the declarations, the suppliers of OIDC issuers' keys, the server's user
+ * or its host have changed. Rows are never deleted, because the report must show who could have copied a key
+ * in the past.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -14,8 +15,8 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 
 /**
- * One declared fact, as the configuration states it. custody/facts.ts lists the kinds of fact and their
- * fields.
+ * One declared statement ("fact"), as it appears in the configuration. custody/facts.ts lists the kinds of
+ * fact and their fields.
  */
 export interface Declared {
   readonly fact: string;
@@ -24,7 +25,7 @@ export interface Declared {
   readonly declaredAt: string;
 }
 
-/** The members of an item of `web-identity-keys` that the report needs. */
+/** The members of an item of the setting `web-identity-keys` that the report needs. */
 export interface SuppliedIssuer {
   /** The issuer's URL without its scheme. */
   readonly name: string;
@@ -70,8 +71,8 @@ export const declarationTable = defineTable<DeclaredSince>({
 });
 
 /**
- * Returns the audit log entries whose rows are missing. The server never deletes these rows, so the store was
- * edited or rolled back, and the parties of that time are unknown.
+ * Returns the audit log entries whose rows are missing. The server never deletes these rows, so the database
+ * was edited or rolled back, and it is unknown who had access at that time.
  */
 export function missingDeclarations(
   entries: readonly DeclarationsEntry[],
@@ -104,7 +105,7 @@ export async function changedDeclaration(
   const from = Math.max(now, (last?.from ?? 0) + 1);
   return joinChanges(
     declarationTable.insert(idOf(from), { from, event, ...value }),
-    // Another node may be recording the same change.
+    // Fail the commit if another node has added a later row, because it may be recording the same change.
     declarationTable.expectEmpty({ prefix: '', after: last && idOf(last.from) }),
   );
 }

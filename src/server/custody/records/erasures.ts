@@ -22,7 +22,7 @@ import {
 export interface Erasure {
   readonly began: number;
   readonly ended: number;
-  /** A digest for each bucket and material that still had a version. */
+  /** A digest for each pair of a bucket and a key material under which an object version still existed. */
   readonly inUse: readonly string[];
   /** Set if the content of a bucket was not known, so that any material may have been in use. */
   readonly isInUseUnknown?: boolean;
@@ -31,8 +31,8 @@ export interface Erasure {
 const erasureTable = settingTable.as<{ readonly runs: readonly Erasure[] }>();
 const ROW = 'object-erasures';
 /**
- * The number of runs to keep. Dropping an old run is safe: a later run is used in its place, so more backups
- * count.
+ * The number of runs to keep. Dropping an old run is safe: the report then uses a later run, and so counts
+ * more backups as having the old data.
  */
 const MAX_RUNS = 8;
 
@@ -58,7 +58,8 @@ export async function eraseAndRecord(
     if (bucket === undefined) continue;
     const tallies = await rows.tallies(id);
     const versions = tallies && readTallies(tallies)?.versions;
-    // A bucket that has just been deleted has no tallies, and no versions either.
+    // A bucket that has just been deleted has neither tallies (the database's running counts of its objects)
+    // nor versions.
     isInUseUnknown ||= versions === undefined && (await getBucket(rows, id)) !== undefined;
     for (const { wrap } of versions ?? []) inUse.add(digestOf(id, materialOf(wrap, bucket.account)));
   }
@@ -72,14 +73,15 @@ export async function eraseAndRecord(
 }
 
 /**
- * Returns the last time at which a backup could have copied a row under the key. Returns undefined if such a
- * row may still be on disk.
+ * Returns the last time at which a backup could have copied an object's database row under its earlier key.
+ * Returns undefined if such a row may still be on disk.
  */
 export function lastStored(
   { bucket, material, time, remains }: EarlierKey,
   runs: readonly Erasure[],
 ): number | undefined {
   const later = runs.filter(({ began }) => began > time);
+  // `remains` is set if the old version may still exist, as the source of a copy does.
   if (!remains) return later[0]?.ended;
   if (material === UNKNOWN_MATERIAL) return undefined;
   return later.find((run) => !run.isInUseUnknown && !run.inUse.includes(digestOf(bucket, material)))?.ended;

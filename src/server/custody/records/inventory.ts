@@ -1,8 +1,11 @@
 /**
  * Classifies every secret that a server stores or derives, so that the custody report cannot overlook one
  * (docs/internals/decisions/custody-inventory.md). Each secret is either tracked by the report, covered by
- * another secret, or harmless for a stated reason. The tables are exhaustive, so a new kind of token, row
- * secret, domain state key or derived key does not compile until it has an entry.
+ * another secret, or harmless for a stated reason. The tables are exhaustive, so a new kind of secret does
+ * not compile until it has an entry.
+ *
+ * A token is a secret in encrypted form, as the database stores it. Domain keys encrypt the tokens. The
+ * domain state holds the domain keys and the server's other internal keys, and the seal protects it.
  */
 
 import type { KdfPurpose } from '../../../base/crypto/kdf.ts';
@@ -14,6 +17,7 @@ interface Tracked {
   readonly openedBy: 'seal' | 'domain-key';
   /** The process that has the secret in plaintext. */
   readonly inMemoryOf: string;
+  /** What a holder of the secret gains. */
   readonly gives: string;
   /** The action that makes a stolen copy useless. */
   readonly endedBy: string;
@@ -55,8 +59,8 @@ export const trackedSecrets = {
 export type TrackedKind = keyof typeof trackedSecrets;
 
 /**
- * The classification of a secret. A string names the secret that covers it: only the holders of that secret
- * can obtain this one, and they gain nothing more from it.
+ * The classification of a secret. A string names the secret that covers it: only the holders of the covering
+ * secret can obtain the classified secret, and they gain nothing more from it.
  *
  * collect/machines/machine.ts has the facts of the seal, collect/machines/key-hosts.ts those of a pre-shared
  * key, and collect/hsms/hsm.ts those of an HSM's storage key and unlock code.
@@ -80,7 +84,7 @@ const tlsAuthority = {
 const noSecret = { harmless: 'It has no secret.' };
 
 /**
- * The classification of every kind of token, and of the member `secret` of every table.
+ * The classification of every kind of token, and of the member `secret` of every database table.
  *
  * @public No code reads this table. It makes an unclassified secret a type error.
  */
@@ -107,7 +111,7 @@ export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
   current: 'domain-key',
   sessionKeys: 'session-key',
   // Forging a row needs access to the database, and with that access the seal decrypts everything anyway. The
-  // row key and the seal are replaced together.
+  // row key, which authenticates database rows, is replaced together with the seal.
   rowKey: 'seal',
   formerRowKey: 'seal',
   materialIdKey: {
@@ -116,6 +120,7 @@ export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
   fingerprintKey: { harmless: 'It only confirms a guess of a whole key.' },
 };
 
+/** The classification of every derived key, by the purpose for which it is derived. */
 export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
   admission: { harmless: 'It works once, and its file is on a host that has the key that it fetches.' },
   'backup-file': bucketLayer,

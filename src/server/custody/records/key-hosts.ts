@@ -1,15 +1,16 @@
 /**
- * Records the history of a server's key hosts in the row `setting/key-hosts`. A key host is a separate
- * machine that holds the seal and the root key. A server that has never had one has no row.
+ * Records the history of a server's key hosts in the database row `setting/key-hosts`. A key host is a
+ * separate machine that holds the seal and the root key. A server that has never had a key host has no row.
  *
  * The current configuration is not enough for the custody report. A machine that once had the root key may
  * have kept it, so a key host protects only material that was created under a root key which no server has
  * seen. The seal records where its root key was created, but not whether a server has unsealed it since. So
  * each start adds what it observes to this row.
  *
- * For example, a seal of generation 1 is moved to a key host. The next start records 1 as `lastOnServer`. The
- * first start after a rotation has generation 2, and records the time of that rotation as `since`. If the
- * server is later started with a copy of that seal, `lastOnServer` becomes 2, and `since` is dropped.
+ * Each rotation of the seal increases its *generation*. For example, a seal of generation 1 is moved to a key
+ * host. The next start records 1 as `lastOnServer`. The first start after a rotation has generation 2, and
+ * records the time of that rotation as `since`. If the server is later started with a copy of that seal,
+ * `lastOnServer` becomes 2, and `since` is dropped.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -21,13 +22,13 @@ import { declarationsIn } from './declarations.ts';
 
 /** A current or former key host. Times are milliseconds since the epoch. */
 export interface KeyHost {
-  /** The host in the setting `key-host`. Declarations use this name. */
+  /** The host in the setting `key-host`. The operator's declarations for the custody report use this name. */
   readonly host: string;
   /** Whether it was reached at an address of the server's own machine. */
   readonly isLocal: boolean;
   /** When a server first used it. Absent if that was under 0.4.0. */
   readonly admitted?: number;
-  /** When the last root key that it has had was replaced. Absent while it has the present one. */
+  /** When the key host's last root key was replaced. Absent while it has the current root key. */
   readonly until?: number;
   /** Whether its pre-shared key may have been taken in a reported theft. */
   readonly isKeyStolen?: boolean;
@@ -36,7 +37,9 @@ export interface KeyHost {
 export interface KeyHosts {
   /** Every key host that a server or node has used. */
   readonly all: readonly KeyHost[];
-  /** From this time on, only key hosts have had the root key. Absent if a server has had the present one. */
+  /**
+   * From this time on, only key hosts have had the root key. Absent if a server has had the current root key.
+   */
   readonly since?: number;
 }
 
@@ -62,7 +65,7 @@ interface RecordedHost extends Omit<KeyHost, 'isKeyStolen'> {
   /** The last generation of the seal that it has had. */
   readonly generation: number;
   readonly keyId: string;
-  /** The time of the last report of a theft for which its key is in `stolenKeys`. */
+  /** When the latest theft that this record takes into account was reported. */
   readonly theft?: number;
 }
 

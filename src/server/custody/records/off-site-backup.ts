@@ -1,12 +1,12 @@
 /**
  * Determines who holds the off-site backup, and how far back it goes, for the custody
- * report. The source is the history of the operator's declarations: see
- * docs/internals/decisions/off-site-backup.md.
+ * report. The source is the history of the operator's declarations (statements about things that the server
+ * cannot observe): see docs/internals/decisions/off-site-backup.md.
  *
- * The server cannot see the machine that pulls the backup, and that machine deletes no old runs while its
- * pulls fail. So the copy never expires with time alone, nor when its declaration is removed from the
- * configuration. The operator must declare that its oldest data is gone (`pruned`), or that all of it is
- * (`place` with `until`).
+ * The server cannot see the machine that pulls the backup, and that machine deletes no old runs (the results
+ * of earlier pulls) while its pulls fail. So the copy never expires with time alone, nor when its declaration
+ * is removed from the configuration. The operator must declare that its oldest data is gone (`pruned`), or
+ * that all of it is (`place` with `until`).
  */
 
 import { backupName, OFF_SITE_BACKUP } from '../../../custody/names.ts';
@@ -27,7 +27,7 @@ const fieldsOf = (facts: readonly Declared[], name: string): readonly Declared['
     .filter(({ fact, about }) => fact === name && about.place === backupName(OFF_SITE_BACKUP))
     .map(({ about }) => about);
 
-/** Returns the parties that these facts name as holders of the off-site backup. */
+/** Returns the people and companies that these facts name as holders of the off-site backup. */
 export const holdersIn = (facts: readonly Declared[]): readonly string[] =>
   fieldsOf(facts, 'reader').flatMap(({ party }) => party ?? []);
 

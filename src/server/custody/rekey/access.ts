@@ -4,9 +4,9 @@
  *
  * Policies are evaluated as in the custody report (../collect/callers/steps.ts), but for the calls that S3
  * makes to KMS. A "gate" is a key or bucket with its policies. A "use" is reading, writing, or writing in
- * parts. A principal loses a use if it has all the permissions for it under the old key, and under the new
- * key lacks one or has it on other conditions. Session policies, and the policies of other accounts, cannot
- * be seen.
+ * parts. A principal loses a use if it has all the permissions for that use under the old key, but under the
+ * new key lacks a permission or has it on different conditions. Session policies, and the policies of other
+ * accounts, cannot be seen.
  */
 
 import type { ConditionValues } from '../../../base/aws/call.ts';
@@ -27,7 +27,10 @@ export interface Scope {
   readonly prefix: string;
   /** Whether `prefix` is the whole name of one object. */
   readonly isExact: boolean;
-  /** Whether writers get the new key too: as the bucket's default, or because an upload in progress moves. */
+  /**
+   * Whether writers get the new key too: as the bucket's default, or because an upload in progress is
+   * re-encrypted.
+   */
   readonly affectsWriters: boolean;
 }
 
@@ -37,8 +40,8 @@ export interface Protection {
   readonly arn?: string;
   readonly aliases: readonly string[];
   /**
-   * Absent for SSE-S3 and for another account's key. All users of the bucket are assumed to be able to use
-   * those.
+   * The key's policy and grants. Absent for SSE-S3 and for another account's key, which every user of the
+   * bucket is assumed to be allowed to use.
    */
   readonly gate?: Gate;
 }
@@ -49,6 +52,7 @@ export interface Setting {
   readonly key: Protection;
 }
 
+/** The actions that each use of a bucket needs. */
 const needs = {
   read: ['s3:GetObject', 'kms:Decrypt'],
   write: ['s3:PutObject', 'kms:GenerateDataKey'],
@@ -84,7 +88,7 @@ export function lostUses(before: readonly Access[], after: Access): readonly Buc
 
 const withoutDeny = (policy: CompiledPolicy): CompiledPolicy => ({ ...policy, deny: [] });
 
-/** Finds steps as if the gate's policy had no Deny. */
+/** Evaluates access as if the gate's policy had no Deny. */
 class StepsWithoutDeny extends Steps {
   override policyOf(gate: Gate): GatePolicy {
     const policy = super.policyOf(gate);
@@ -135,7 +139,7 @@ export class AccessCheck {
     return keyActionsOf(this.accessOf(node, setting, false)).some((action) => {
       const gate = this.#keyGate(setting.key, action, false);
       if (gate === undefined) return false;
-      // If the principal has no step of its own, it has access only as a federated user.
+      // If the principal has no direct access, it has access only as a federated user.
       if (this.#steps.find(itself, gate) === undefined) return true;
       return !this.#stepsWithoutDeny.find({ ...itself, ...(allows && { own: allows }) }, gate)?.isCertain;
     });

@@ -4,8 +4,8 @@
  *
  * Each candidate change is evaluated before it is proposed, because an Allow does not help against a Deny, a
  * permissions boundary, or a key policy that ignores IAM. A new statement allows the new key only through S3
- * and for this bucket. It is not proposed for a principal whose access had other conditions, because it would
- * drop them.
+ * and for this bucket. It is not proposed for a principal whose access had other conditions, because the
+ * statement would drop those conditions.
  */
 
 import type { AccessLoss } from '../../../base/aws/shapes/lockholm.ts';
@@ -29,6 +29,7 @@ import {
 } from './access.ts';
 import { addStatements, admitKey, type KeyChange } from './policy-edits.ts';
 
+/** A planned re-encryption: the objects, their current keys (`from`) and the new key (`to`). */
 export interface Move {
   readonly scope: Scope;
   /**
@@ -62,7 +63,7 @@ export class Losses {
   readonly #move: Move;
   readonly #check: AccessCheck;
   readonly #keys: KeyChange;
-  /** The bucket policy with both keys allowed, if it currently allows only an old one. */
+  /** The bucket policy with both keys allowed, if it currently allows only an old key. */
   readonly #widened: string | undefined;
 
   constructor(move: Move) {
@@ -74,7 +75,7 @@ export class Losses {
     this.#widened = bucket.policy && admitKey(bucket.policy, this.#keys, 'beside');
   }
 
-  /** Returns the principals that lose access, and the commands after which they do not. */
+  /** Returns the principals that lose access, and the commands that would preserve their access. */
   async find(nodes: readonly PrincipalNode[]) {
     const { bucket, from, to } = this.#move;
     const losses: AccessLoss[] = [];
@@ -95,7 +96,10 @@ export class Losses {
     return { losses, steps: this.#stepsOf(remedies) };
   }
 
-  /** Returns the command that pins the bucket to the new key alone, if it is pinned to an old one. */
+  /**
+   * Returns the command that makes the bucket policy require the new key alone, if it now requires an old
+   * key.
+   */
   laterSteps(): readonly string[] {
     const { bucket, scope } = this.#move;
     const pinned = scope.prefix === '' && bucket.policy && admitKey(bucket.policy, this.#keys, 'instead');

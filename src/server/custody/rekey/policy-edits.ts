@@ -1,5 +1,5 @@
 /**
- * Edits policy documents so that they allow a new KMS key wherever they allow an old one. The preview of
+ * Edits policy documents so that they allow a new KMS key wherever they allow an old key. The preview of
  * `lockholm key rekey` proposes these edits. The input is a stored policy, and so is valid JSON.
  */
 
@@ -18,15 +18,15 @@ interface Policy {
   readonly Statement: Statement | readonly Statement[];
 }
 
-/** `from` has the ARNs, ids and aliases of the old keys, and `to` is the ARN of the new one. */
+/** `from` has the ARNs, ids and aliases of the old keys, and `to` is the ARN of the new key. */
 export interface KeyChange {
   readonly from: ReadonlySet<string>;
   readonly to: string;
 }
 
 /**
- * Returns the policy with the new key added beside, or put instead of, each old key that it allows. A
- * statement that forbids an old key is unchanged. Returns undefined if nothing changes.
+ * Returns the policy with the new key allowed wherever an old key is allowed: either `beside` the old key, or
+ * `instead` of it. A statement that forbids an old key is unchanged. Returns undefined if nothing changes.
  */
 export function admitKey(
   text: string,

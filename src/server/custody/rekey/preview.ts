@@ -1,6 +1,6 @@
 /**
  * Implements PreviewRekey, which shows what re-encrypting a bucket's objects under another key would change:
- * which principals would lose access, and whose custody answers would get worse. See
+ * which principals would lose access, and who would gain access according to the custody report. See
  * docs/internals/decisions/rekey.md.
  */
 
@@ -54,8 +54,8 @@ const MAX_OLD_KEYS = 20;
 export type ShowPolicy = (stored: string) => Promise<string>;
 
 /**
- * A key that objects are under now. `name` is undefined for SSE-S3, and `history` for a key of another
- * account.
+ * A key that objects are under now. `name` is undefined for SSE-S3, and `history` is undefined for a key of
+ * another account.
  */
 interface OldKey {
   readonly name: KeyName | undefined;
@@ -152,11 +152,14 @@ async function findKey(rows: Rows, { value }: StoredBucket, name: string): Promi
   return keys[0];
 }
 
-/** Returns the keys of the objects and uploads. If the whole bucket moves, its default key counts too. */
+/**
+ * Returns the keys of the objects and uploads. If the whole bucket is re-encrypted, its default key counts
+ * too.
+ */
 async function oldKeysOf(rows: Rows, { bucket, prefix, isExact }: Scope): Promise<readonly OldKey[]> {
   const { account, encryption } = bucket.value;
   const stored = await materialsIn(rows, bucket, prefix, isExact);
-  // Objects under customer-provided keys do not move.
+  // Objects under customer-provided keys are not re-encrypted.
   const moving = stored.filter(({ material }) => material !== customerKeysName(bucket.id));
   const byKey = Map.groupBy(moving, ({ key }) => key && keyArn(key, key.id));
   const old = await Array.fromAsync(byKey.values(), async (under): Promise<OldKey> => {
@@ -217,7 +220,7 @@ async function principalsOf(rows: Rows, { bucket, from }: Move): Promise<readonl
       });
   const ownIds = new Set(own.map(({ id }) => id));
   const outsider = (id: AccountId): PrincipalNode => {
-    // A grant names its grantee by a unique id, whose account this view cannot look up.
+    // A grant names its grantee by a unique id, whose account cannot be looked up on behalf of this tenant.
     const callers = accountCallers(id, (member) => isUniqueId(member) && !ownIds.has(member));
     return { kind: 'account', id, name: rootArn(id), account: id, callers };
   };

@@ -1,7 +1,7 @@
 /**
  * Finds the parties, such as the provider or a government, that would gain access if a bucket were
- * re-encrypted under another key. It compares the custody answers for the same content under the old and the
- * new key.
+ * re-encrypted under another key. It compares the custody report's answers ("who can read this?") for the
+ * same content under the old and the new key.
  */
 
 import type { WorseAnswer } from '../../../base/aws/shapes/lockholm.ts';
@@ -27,9 +27,9 @@ export interface KeyInUse {
 }
 
 /**
- * Returns the parties whose level is worse under the new key than under one of the old keys. Each old key is
- * compared separately, because the answer for a whole bucket is that of its worst object. Rejects with
- * SubjectError or TooManyWays.
+ * Returns the parties whose answer gives them more access under the new key than under one of the old keys.
+ * Each old key is compared separately, because the answer for a whole bucket is that of its worst object.
+ * Rejects with SubjectError or TooManyWays.
  */
 export async function worseAnswers(
   sources: ReporterParts,

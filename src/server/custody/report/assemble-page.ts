@@ -1,6 +1,7 @@
 /**
  * Completes a page of the custody report with the parts that concern the whole server: the state of the audit
- * log, the backups, the operator's declarations, the assumptions, and reference costs.
+ * log, the backups, the operator's declarations about people and machines, the assumptions made in their
+ * absence, and reference costs.
  */
 
 import { toIsoTime } from '../../../custody/basis.ts';
@@ -26,6 +27,7 @@ export async function assemblePage(
   const { journal, now } = parts;
   const { machine, history, backups } = collector;
   await journal.catchUp();
+  // The journal is the audit log's storage layer, so this is the number of audit log entries.
   const entries = journal.size;
   const log = await describeLog(parts.tree);
   return {
@@ -91,8 +93,8 @@ const backupsOf = (backups: readonly KnownBackup[]): ReportPage['backups'] =>
     }));
 
 /**
- * Returns the report's entry for lost declarations. They make every answer incomplete, because a person named
- * in them may still have the seal.
+ * Returns the report's entry for declarations that are missing from the database. They make every answer
+ * incomplete, because a person named in them may still have the seal.
  */
 export const missingOf = ({ id, time }: DeclarationsEntry): Omitted => ({
   name: `declarations of ${toIsoTime(time)}`,

@@ -6,7 +6,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import type { BuildParts } from './build.ts';
 
-/** The number of subjects processed concurrently, so that their waits for the store overlap. */
+/** The number of subjects processed concurrently, so that their waits for the database overlap. */
 const BATCH_SIZE = 20;
 
 export async function mapInBatches<In, Out>(
@@ -21,8 +21,8 @@ export async function mapInBatches<In, Out>(
 
 /**
  * Wraps `collect` so that its calls resolve in the order in which they were made. Equivalent subjects form a
- * group, and the first of them represents the whole group, so that choice must not depend on which read
- * finishes first.
+ * group, which the first subject to be evaluated represents. Without a fixed order, that choice would depend
+ * on which read finishes first.
  */
 export function inCallOrder(collect: BuildParts['collect']): BuildParts['collect'] {
   let previous: Promise<unknown> = Promise.resolve();

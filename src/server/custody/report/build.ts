@@ -1,7 +1,7 @@
 /**
  * Builds the custody report's section about one "subject": a key, bucket, object, volume or HSM cluster. The
- * section has the answers for all parties, the history of the key material, notes and costs. Subjects with
- * equivalent facts form a group, which is evaluated only once.
+ * section has the answers for all parties, the history of the key material, notes and costs. Subjects whose
+ * facts (the input of the custody rules) are equivalent form a group, which is evaluated only once.
  */
 
 import { type Actor, actorsOf, UNDECLARED_JURISDICTION } from '../../../custody/actors.ts';
@@ -42,8 +42,8 @@ export interface BuildParts {
 }
 
 /**
- * Builds the report on one subject, reusing the verdicts of an equivalent one in `parts.groups`. Rejects with
- * TooManyWays.
+ * Builds the report on one subject, reusing the results of an equivalent subject in `parts.groups`. Rejects
+ * with TooManyWays if the evaluation is too large.
  */
 export async function subjectReport(found: FoundSubject, parts: BuildParts): Promise<SubjectReport> {
   const { now } = parts;
@@ -99,6 +99,7 @@ function evaluatedGroup(evidence: Evidence, judged: Subject): Group {
 const jurisdictionHint = ({ parties }: Actor): string =>
   `includes everyone with no declared jurisdiction. To get a more exact answer, declare it for each: ${declareJurisdiction(parties.find(canHaveJurisdiction) ?? '')}`;
 
+/** Returns the encryption option that a key represents. */
 function arrangementOf({ name, record, materials }: KeyHistory): ArrangementName {
   const inHsm = materials.some((material) => material.inHsm !== undefined);
   if (inHsm) return name === undefined ? 'HSM cluster used directly' : 'custom key store';
@@ -111,6 +112,7 @@ function arrangementOf({ name, record, materials }: KeyHistory): ArrangementName
   return arrivals.length > 0 || record?.origin === 'EXTERNAL' ? 'imported key' : 'customer managed key';
 }
 
+/** Returns the history of each key material that protects the subject. */
 async function lineages(
   found: FoundSubject,
   { backups, facts }: Collected,

@@ -2,8 +2,8 @@
  * Lists the caveats of a custody answer, each in one short sentence: the assumptions that the server cannot
  * check, and that could overturn a "No" or an "Only through". notes.ts has the longer explanations.
  *
- * The caveat about legal orders depends only on the custodians' rules, which every tenant can read. So it
- * does not reveal whether there was an order.
+ * The caveat about legal orders depends only on the custodians' rules, which every tenant can read. So that
+ * caveat does not reveal whether there was an order.
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -42,8 +42,9 @@ const hasHardware = ({ holdings, facts }: Collected): boolean =>
   holdings.some(({ cluster }) => isInHardware(facts.facts, cluster));
 
 /**
- * Returns the caveats of an answer at this level. A simulated new key has no data yet, so it gets none about
- * legal orders. An HSM quorum decides between the two levels of "Yes", so both get the quorum's caveats.
+ * Returns the caveats of an answer at this level. A simulated new key has no data yet, so it gets no caveat
+ * about legal orders. A quorum of HSM administrators decides between `for-ever` ("Yes, permanently") and
+ * `for-now` ("Yes, until revoked"), so both levels get a caveat about the quorum.
  */
 export const caveatsOf = (
   level: Level,
@@ -94,7 +95,7 @@ export function delayedNoticeCaveats(custodians: RulesRecord | undefined): reado
     : [];
 }
 
-/** Returns the caveats that follow from the facts about the evaluated key or data. */
+/** Returns the caveats that follow from the state of the evaluated key or data. */
 function subjectCaveats(collected: Collected): readonly string[] {
   const { facts, backups, unreachable, readNotes } = collected;
   const holdings = collected.holdings.filter(({ cluster: { id } }) =>

@@ -17,6 +17,7 @@ import type { Machine, Sources } from '../collect/sources.ts';
 import { joinWords, partyText } from '../text/party-names.ts';
 import { noticeDelayDays } from './caveats.ts';
 
+/** The most IDs that a note lists. */
 const LISTED = 3;
 
 export async function custodianNotes(
@@ -65,7 +66,7 @@ export async function custodianNotes(
 }
 
 function sealNotes(machine: Machine, hasTheft: boolean): readonly string[] {
-  // The seals of nodes can have different slots, but they have the same root key.
+  // The seals of different nodes can have different slots (ways to unseal), but they have the same root key.
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const { rotated } = machine.seal;
   const slots = [

@@ -1,7 +1,7 @@
 /**
  * The custody report's notes and caveats about keys in a "device": a PKCS#11 token behind an HSM cluster. A
- * device counts as software unless the operator declares it to be hardware. A note has at most one command,
- * and ends with it.
+ * device counts as software unless the operator declares it to be hardware. If a note contains a command, the
+ * command is at its end.
  */
 
 import { isAssumed } from '../../../custody/basis.ts';

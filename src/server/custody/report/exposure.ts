@@ -5,7 +5,10 @@
 import type { FactOf } from '../../../custody/facts.ts';
 import type { Exposure } from '../model/report.ts';
 
-/** Returns the periods for each material and party. Periods that overlap or touch are merged. */
+/**
+ * Returns the periods for each key material and each person or company, from the report's `ever` facts.
+ * Periods that overlap or touch are merged.
+ */
 export function exposuresOf(all: readonly FactOf<'ever'>[]): readonly Exposure[] {
   const apart = Map.groupBy(all, ({ material, party }) => JSON.stringify([material, party]));
   return [...apart.values()].flatMap(mergeSpans);

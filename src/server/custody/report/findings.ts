@@ -27,9 +27,9 @@ export interface Finding {
   /** The finding's seriousness. The lowest rank is the most serious. */
   readonly rank: number;
   readonly title: string;
-  /** `text` without the names of the subjects. */
+  /** The beginning of `text`, before the names of the subjects. */
   readonly start: string;
-  /** The party to name in `lockholm custody ask` to get advice on the first subject. */
+  /** The person or company to name in `lockholm custody ask` to get advice on the first subject. */
   readonly actor: string;
   /** A sentence that names the subjects. */
   readonly text: string;
@@ -151,6 +151,7 @@ const checks: readonly Check[] = [
     ({ facts, rows }) =>
       when(
         isUnderSeal(facts) &&
+          // The attacker with a stolen server needs no help to obtain the key material (question M).
           rows.some(({ actor, cells }) => actor.id === THIEF && cells.M.answer === 'alone'),
         'a stolen machine has all that is needed to decrypt',
       ),
@@ -249,8 +250,8 @@ function stolenInClear(facts: readonly Fact[]): readonly FactOf<'stored'>[] {
 }
 
 /**
- * Whether a seal leads to the key material. It does not for manually unlocked HSMs, which an attacker may
- * unlock by other means.
+ * Whether a seal decrypts the key material, directly or through other keys. That is not the case for manually
+ * unlocked HSMs, although an attacker may unlock them by other means.
  */
 function isUnderSeal(facts: readonly Fact[]): boolean {
   const stored = factsOfKind(facts, 'stored');

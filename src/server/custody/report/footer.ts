@@ -17,7 +17,10 @@ export const notices: readonly string[] = [
   'This report is confidential, because it names people and describes the easiest attacks.',
 ];
 
-/** Describes the time, the audit log entry and the checkpoint at which the report is valid. */
+/**
+ * Describes the time, the audit log entry and the checkpoint (a signed hash of the audit log) at which the
+ * report is valid.
+ */
 export function validity({ validAt }: Report): string {
   const { time, journalEntries, logHead, checkpoint } = validAt;
   const [origin, size, root] = checkpoint?.note.split('\n') ?? [];

@@ -7,7 +7,8 @@
  * assumption or cause and, if there is one, the command that resolves it.
  *
  * `notesOf` lists every kind of note with the condition under which it appears. Notes are derived from the
- * collected data, and never change an answer. The overview repeats the assumptions among them.
+ * collected data, and never change an answer. The report's overview repeats the notes that are marked as
+ * assumptions.
  */
 
 import { SECRETS_TAG } from '../../../base/aws/secrets-tag.ts';
@@ -319,7 +320,7 @@ const offSiteBackupNote = (since: number): string =>
 
 /**
  * Returns the notes on PostgreSQL's history. `since` is the start of the history that may still exist, and
- * `days` is its declared retention.
+ * `days` is the retention period that the operator has declared.
  */
 function databaseNotes(keys: FoundSubject['keys'], since: number, days: number | undefined): readonly Note[] {
   const until = (deleted: number): string =>

@@ -2,11 +2,12 @@
  * Finds the missing declaration that could improve a custody answer. A declaration is the operator's
  * statement about something that the server cannot observe, such as who runs an identity provider.
  *
- * An undeclared party is assumed to be the worst case: external, and subject to every jurisdiction. Advice
- * that took this for a fact would tell a company to remove its own identity provider, or that nothing can be
- * done. So each open question comes with its most favourable answer, in the form of declared facts. The key
- * or bucket is evaluated again with them, as it would be after `lockholm custody declare`. If the answer
- * improves, the user is asked to make the declaration.
+ * An undeclared party (a person, company or role) is assumed to be the worst case: external, and subject to
+ * every jurisdiction. Advice that took this for a fact would tell a company to remove its own identity
+ * provider, or that nothing can be done. So for each "open question" (a missing declaration), this file
+ * defines the most favourable declaration that the operator could make. The key or bucket is evaluated again
+ * with that declaration, as it would be after `lockholm custody declare`. If the custody answer improves, the
+ * user is asked to make the declaration.
  *
  * No particular result is promised, because only the user knows what is true.
  */
@@ -42,8 +43,8 @@ interface OpenQuestion {
   readonly command: string;
   readonly favourable: readonly Item[];
   /**
-   * Whether the question is about who a party is. Only such a question is shown if there is also other
-   * advice.
+   * Whether the question is about who a party is. If there is also other advice, only such questions are
+   * shown.
    */
   readonly isAboutParty?: true;
 }
@@ -53,12 +54,12 @@ interface QuestionRequest extends AdviceRequest {
   readonly collector: Collector;
 }
 
-/** The most questions to try. Each costs one collection of the facts. */
+/** The most questions to try. Each trial repeats the whole evaluation. */
 const MAX_TRIALS = 10;
 
 /**
- * Returns the answer with its next step. If a declaration could improve it, that is the next step or, if
- * there is other advice, the assumption that precedes it.
+ * Returns the answer with its next step. If a declaration could improve the answer, making that declaration
+ * is the next step. If there is other advice, the declaration is mentioned as an assumption instead.
  */
 export async function adviseOrAsk(
   request: QuestionRequest,
@@ -85,7 +86,7 @@ export async function adviseOrAsk(
 }
 
 /**
- * Returns the next step for an actor that includes an undeclared token issuer. It comes before all other
+ * Returns the next step for an actor that includes an undeclared OIDC issuer. It comes before all other
  * advice, unless the data is public.
  */
 function askAboutIssuer(request: AdviceRequest): Pick<Answer, 'next' | 'steps'> | undefined {
@@ -145,7 +146,8 @@ async function improves(request: QuestionRequest, questions: readonly OpenQuesti
 }
 
 /**
- * Returns all open questions. If either of two questions would improve the answer, the later one is asked.
+ * Returns all open questions. If either of two questions would improve the answer, the question that comes
+ * later in this list is asked.
  */
 const openQuestions = (request: QuestionRequest): readonly OpenQuestion[] => [
   ...aboutSafeguards(request),

@@ -15,6 +15,7 @@ export const COST_TITLE = 'What AWS would charge (Lockholm charges nothing)';
 
 export interface OverviewRow {
   readonly subjects: readonly SubjectReport[];
+  /** The name of the encryption option. */
   readonly arrangement: string;
   /** The answers in the order of the columns. An item is undefined if the subject has no such party. */
   readonly answers: readonly (RatedParty | undefined)[];
@@ -52,7 +53,7 @@ export function overviewOf(subjects: readonly SubjectReport[]): Overview {
 export const shownAnswers = ({ answers }: SubjectReport): readonly RatedParty[] =>
   answers.filter(({ isMain, group, level }) => isMain || (group === 'strangers' && level !== 'no'));
 
-/** Says in one line who can read a subject, with the worst answer first. */
+/** Describes in one line who can read a subject, with the worst answer first. */
 export function summaryText({ answers }: SubjectReport): string {
   const open = answers
     .filter(({ isMain, level }) => isMain && level !== 'no')
@@ -72,8 +73,8 @@ const COMMON_START = /^(?:A|An|Any|The|Attacker|Stolen|External)\b/;
 const lowerCase = (text: string): string => text.toLowerCase();
 
 /**
- * Returns the main party with the worst answer, by a name that `custody ask` accepts, unless all of them are
- * safe.
+ * Returns the main party with the worst answer, by a name that `custody ask` accepts, or undefined if none of
+ * the main parties may have access.
  */
 export function worstParty({ answers }: SubjectReport): string | undefined {
   const main = answers.filter(({ isMain }) => isMain);
@@ -93,8 +94,8 @@ export function askHint(subject: SubjectReport): readonly string[] {
 }
 
 /**
- * Returns the assumptions about single subjects that the overview's answers rest on. A report of
- * version 0.5.0 does not mark them, so all its notes count.
+ * Returns the assumptions about individual subjects on which the overview's answers depend. A report of
+ * version 0.5.0 does not mark its assumptions, so all its notes are returned.
  */
 export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] => [
   ...new Set(subjects.flatMap(({ notes, assumptions }) => assumptions ?? notes)),

@@ -1,21 +1,22 @@
 /**
  * Converts the custody report to and from its compact JSON form (schemas/custody-report.json). Keys and
- * buckets ("subjects") that differ only in names, times and history form a group. The facts and answers of a
- * group are stored once, which keeps a report on 10,000 similar keys small.
+ * buckets ("subjects") that differ only in names, times and history form a group. The facts (the input of the
+ * report's rules) and the answers of a group are stored once, which keeps a report on 10,000 similar keys
+ * small.
  */
 
 import type { Exposure, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
 import { LevelRater } from '../rate/level-rater.ts';
 import { rateEverybody } from '../rate/rating.ts';
 
-/** The part of a row that all subjects of a group share. */
+/** The part of an actor's detailed results (its "row") that all subjects of a group share. */
 type SharedRow = Omit<RowReport, 'exposed'>;
 type SharedMember = 'judged' | 'facts' | 'factsInUse' | 'answers';
 export interface Group extends Pick<SubjectReport, SharedMember> {
   readonly rows: readonly SharedRow[];
 }
 
-/** The parties that could have copied a material during the same period. */
+/** The people and companies that could have copied a material during the same period. */
 interface PackedExposure extends Omit<Exposure, 'party'> {
   readonly parties: readonly string[];
 }
@@ -113,8 +114,8 @@ export function unpackReport({ groups: packedGroups, subjects, ...report }: Pack
 }
 
 /**
- * Computes a group's answers if it has none. Reports that were signed by version 0.2 have verdicts and facts,
- * but no levels.
+ * Computes a group's answers if it has none. Reports that were signed by version 0.2 have `rows` and `facts`,
+ * but no `answers`.
  */
 const withAnswers = (group: Group, at: string): Group => ({
   ...group,

@@ -31,9 +31,9 @@ export const quorumCaveats = ({ holdings }: Collected): readonly string[] =>
   holdings.some(({ cluster }) => countedQuorum(cluster) !== undefined) ? [QUORUM_ASSUMPTION] : [];
 
 /**
- * Corrects the reason of an answer about a quorum that does not count. Such a quorum is evaluated as if it
- * were not set, so the derived reason is an export that the HSMs would refuse. The level is kept, and the
- * real reason is given instead.
+ * Corrects the explanation of an answer if a quorum is set but can be bypassed. The rules ignore such a
+ * quorum, so their explanation describes an export that the HSMs would in fact refuse. This function keeps
+ * the answer, and explains it by the bypass instead.
  */
 export function withQuorumReason(answer: Answer, { holdings }: Collected, standing: Standing): Answer {
   const proof = isYes(standing.level) ? pathOf(standing)?.step : undefined;
@@ -57,7 +57,7 @@ export function withQuorumReason(answer: Answer, { holdings }: Collected, standi
   };
 }
 
-/** Returns the report's paragraphs about the quorum, and recommends one if it would help. */
+/** Returns the report's paragraphs about the quorum, and recommends a quorum if it would help. */
 export function quorumNotes(name: string, collected: Collected): readonly Note[] {
   const sizes = new Set(collected.holdings.flatMap(({ cluster }) => countedQuorum(cluster) ?? []));
   return [

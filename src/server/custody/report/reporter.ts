@@ -7,12 +7,13 @@
  *
  * 1. Open a `Collector`, which reads the data that all subjects share.
  * 2. Look up the subject by its name (subjects/).
- * 3. Collect the facts about it, including those about copies of its data (ask/evidence.ts).
- * 4. Evaluate the facts, and give each actor an answer level (rate/level-rater.ts).
+ * 3. Collect the facts (statements such as "this person is root on that host") about it, including those
+ * about copies of its data (ask/evidence.ts). 4. Evaluate the facts, and give each actor an answer level
+ * (rate/level-rater.ts).
  *
  * A server can have thousands of keys, so the full report comes in pages. Within a page, subjects with
  * equivalent facts are evaluated only once. Facts are not cached between calls, with one exception: the next
- * page of a report reuses the graph of principals, if it is requested soon enough.
+ * page of a report reuses the graph of IAM principals, if that page is requested soon enough.
  */
 
 import { setImmediate as turn } from 'node:timers/promises';
@@ -82,9 +83,9 @@ export interface Explanation {
   readonly subject: string;
   readonly actor: string;
   readonly question: Question;
-  /** The verdict as it appears in the JSON report. */
+  /** The result as it appears in the JSON report. */
   readonly cell: string;
-  /** The verdict in plain words. */
+  /** The result in plain words. */
   readonly answer: string;
   readonly inFull: readonly string[];
   readonly paths: readonly ExplainedPath[];
@@ -105,7 +106,7 @@ const MAX_SUBJECTS = 500;
 const NEXT_PAGE_MS = 5000;
 const TOO_MANY = 'too many at once: ask for it by its name';
 
-/** Builds reports, explains their cells and answers single questions. Each call collects fresh facts. */
+/** Builds reports, explains their answers and answers single questions. Each call collects fresh facts. */
 export class Reporter {
   readonly #parts: ReporterParts;
   /** The graph of the report in progress, and the cursor of its next page. */
@@ -125,7 +126,10 @@ export class Reporter {
     return whatIf.length === 0 ? this : new Reporter({ ...this.#parts, whatIf });
   }
 
-  /** Reports on one subject. Rejects with SubjectError if it is unknown, or with TooManyWays. */
+  /**
+   * Reports on one subject. Rejects with SubjectError if it is unknown, or with TooManyWays if the evaluation
+   * is too large.
+   */
   async about(name: string): Promise<ReportPage> {
     const { rows, now } = this.#parts;
     // Open the collector first. It records HSM exports, which `findWithHistory` needs to trace imports.
@@ -250,7 +254,10 @@ export class Reporter {
     };
   }
 
-  /** Returns the derivation of one cell. Rejects like `about`, and also for an unknown actor or question. */
+  /**
+   * Returns the proof of the answer for one actor and one question. Rejects like `about`, and also for an
+   * unknown actor or question.
+   */
   async explain(name: string, actorId: string, question?: Question): Promise<Explanation> {
     const { collector, found, who } = await this.#openQuestion(actorId, name);
     const collected = await this.#collecting(collector)(found);
@@ -357,7 +364,9 @@ export class Reporter {
     };
   }
 
-  /** Lists who can perform an action on a key, bucket or object, or give itself permission to. */
+  /**
+   * Lists who can perform an action on a key, bucket or object, or could grant themselves that permission.
+   */
   whoCan(action: string, name: string): Promise<Permitted> {
     return whoCan(this.#parts, action, name);
   }

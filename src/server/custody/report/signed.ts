@@ -1,6 +1,9 @@
 /**
  * Signs the pages of a custody report, and verifies a file of them: docs/internals/formats/evidence.md,
  * "Signed custody report".
+ *
+ * Each page comes with a signed `Statement`: JSON that has the page's hash and the request that it answers.
+ * The signing key is that of the audit log, and each page names a checkpoint, a signed hash of that log.
  */
 import { hash } from 'node:crypto';
 import type { ReportCustodyResponse } from '../../../base/aws/shapes/lockholm.ts';
@@ -15,8 +18,8 @@ import { type PackedReport, unpackReport } from './packed.ts';
 
 const FORMAT = 'lockholm-signed-custody-report/1';
 /**
- * The longest time between two pages. Cursors do not expire, so without this limit a report could be
- * continued much later.
+ * The longest time between two pages. Cursors do not expire, so without this limit, pages from very different
+ * times could be combined.
  */
 const PAGE_GAP_MS = 10 * 60_000;
 
@@ -89,7 +92,7 @@ export function verifySignedReport(pages: readonly SignedPage[], key: VerifierKe
   return { scope: last, pages: verified };
 }
 
-/** Merges pages into one report, which has the time and the checkpoint of the last. */
+/** Merges pages into one report, which has the time and the checkpoint of the last page. */
 export function mergePages(pages: readonly Report[]): Report {
   const last = pages.at(-1);
   if (last === undefined) throw new TypeError('a report has at least one page');

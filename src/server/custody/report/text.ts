@@ -12,8 +12,8 @@ import { namesOf } from '../text/party-names.ts';
 import { exposedText } from './exposure.ts';
 
 /**
- * Returns the answer to one of the three questions (key material, key use or plaintext) in words. Here, a
- * government includes the owner's own parties.
+ * Returns, in words, whether an actor can obtain the key material (M), use the key (U) or see plaintext (P).
+ * Unlike in the main answers, a government is assumed to be able to compel the data's owner too.
  */
 export const verdictText = (question: Question, cells: RowReport['cells']): string =>
   levelText(levelOfVerdict(question, cells[question]), 'others');
@@ -70,7 +70,7 @@ export const aboutText = (subject: SubjectReport): readonly string[] => [
       ]),
 ];
 
-/** Describes which HSMs imported material came from, according to their receipts. */
+/** Describes which HSMs imported material came from, according to the HSMs' records of their exports. */
 export const origins = ({ events }: LineageReport): readonly string[] =>
   events.flatMap(({ time, from, wrappedHash }) =>
     from === undefined
@@ -115,8 +115,8 @@ export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly strin
   ]);
 
 /**
- * Returns the hint on how to declare more. It names options, because `custody declare` without any would only
- * repeat the main questions.
+ * Returns the hint on how to replace more assumptions with declarations. It names options, because `custody
+ * declare` without options would only repeat its basic prompts.
  */
 const howToDeclare = (options: readonly string[]): string =>
   options.length > 0

@@ -1,6 +1,7 @@
 /**
  * Converts a server's deployment (the `SetUp` of set-up.ts: who runs it, where, and in which jurisdictions)
- * to and from its form in the API. For the operator, the first account's view is used.
+ * to and from its form in the custody report's API. A deployment is described from one account's point of
+ * view, and the operator gets that of the first account.
  */
 
 import type { SetUp } from '../../../base/aws/shapes/lockholm.ts';
@@ -20,8 +21,8 @@ export async function declaredSetUp(sources: ReporterParts, account: AccountId):
 }
 
 /**
- * Returns sources that simulate a server with this deployment. Throws a validation error for an unknown
- * jurisdiction.
+ * Returns data sources for the custody report that simulate a server with this deployment. Throws a
+ * validation error for an unknown jurisdiction.
  */
 export function withSetUp(sources: ReporterParts, given: SetUp): Promise<ReporterParts> {
   const { RunBy, Machine, Host = 'host-provider', OperatorLaws, HostLaws, YourLaws } = given;

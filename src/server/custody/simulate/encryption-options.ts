@@ -17,10 +17,13 @@ import { exportToKms, NEW_KEY, newClusters, newMaterial, preferHardware } from '
 export interface Way {
   /** AWS's list price for a month, in US dollars. */
   readonly usd: number;
+  /** What the simulation assumes besides the new key. */
   readonly supposed?: FoundSubject['supposed'];
+  /** Returns the key material of a simulated new key. `now` is in milliseconds since the epoch. */
   material(account: AccountId, now: number): MaterialHistory;
 }
 
+/** The monthly price of a key that has not been rotated, in US dollars. */
 const KEY = keyMonth(0);
 
 const ownHsms: Way = { usd: KEY, material: (account, now) => newMaterial(account, now, newClusters.own) };

@@ -13,9 +13,9 @@ import type { Machine } from '../collect/sources.ts';
 const NEW_HOST = { host: 'the new key host', isLocal: false };
 
 /**
- * Returns the server as it would be with a declared key host on another machine, and no copy of the seal.
- * `declared` has the declarations that this needs. If the seal must be rotated first, the key host protects
- * no existing material.
+ * Returns the server as it would be with a key host on another machine, and with no copy of the seal left on
+ * the server. `declared` has the statements that the operator would have to make about who owns the key host.
+ * If the seal must be rotated first, the key host protects no existing material.
  */
 export function simulateKeyHost(
   machine: Machine,

@@ -1,7 +1,7 @@
 /**
  * Simulates running Lockholm on the data owner's own machine, with the provider storing only the encrypted
- * objects. It rewrites this server's custody facts (statements such as "this party is root on that host") for
- * that deployment.
+ * objects. It rewrites this server's custody facts (statements such as "this person is root on that host")
+ * for that deployment.
  */
 
 import { assumed, withBasis } from '../../../custody/basis.ts';
@@ -46,7 +46,7 @@ export function factsOnOwnServer({ at, facts: given }: Facts): Facts {
   const parties = new Parties(world);
   const all = factsOfKind(facts, 'party');
   const you = all.find(({ kind, owner }) => kind === TENANT && owner === TENANT)?.party ?? TENANT;
-  // The source of a migration keeps its copy, whichever server has the data.
+  // The system that the data was migrated from keeps its copy, whichever server has the data.
   const isSource = (kind: string) => kind === FORMER_AWS || kind === FORMER_PROVIDER;
   const provider = all.flatMap(({ party, kind }) =>
     groupOfParty({ parties, world }, party) === 'provider' && !isSource(kind) ? party : [],

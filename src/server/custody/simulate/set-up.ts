@@ -17,8 +17,8 @@ import type { Sources } from '../collect/sources.ts';
 import type { Declared } from '../records/declarations.ts';
 
 /**
- * A hosting company. In this file, an empty list of jurisdictions means that none is declared, so all of them
- * apply.
+ * A hosting company. In this file, an empty list of jurisdictions means that none is declared, so every
+ * jurisdiction applies.
  */
 interface Company {
   readonly name: string;
@@ -34,8 +34,8 @@ export interface SetUp {
 }
 
 /**
- * Returns the declared deployment. If several companies share a role, they appear as one with all their
- * jurisdictions.
+ * Returns the deployment that the operator has declared. If several companies share a role, they appear as
+ * one company with all their jurisdictions.
  */
 export async function setUpOf(sources: Sources, account: AccountId): Promise<SetUp> {
   const { people, tenant, aliases, recorded, hosts } = await read(sources, account);
@@ -53,6 +53,8 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
   });
   const providers = people.each('provider').filter(({ host }) => hosts.has(host));
   const declared = new Set(providers.map(({ host }) => host));
+  // A provider must be declared for `this` (all machines of the server), or for every host. `hosts` includes
+  // `this`.
   const isDeclared = declared.has(THIS) || declared.size === hosts.size - 1;
   const companies = [...new Set(providers.map(({ party }) => party))].filter(
     (party) => !people.of('root').includes(party),
@@ -68,8 +70,8 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
 }
 
 /**
- * Returns sources that simulate a server which has always had this deployment. Declarations about other
- * things still apply.
+ * Returns data sources for the custody report that simulate a server which has always had this deployment.
+ * The operator's other declarations still apply.
  */
 export async function simulateSetUp<S extends Sources>(
   sources: S,

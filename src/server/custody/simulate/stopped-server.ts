@@ -1,6 +1,6 @@
 /**
- * Simulates a stopped server for `lockholm custody report --stopped`, by rewriting the custody facts of the
- * running one. Only disks and backups then give access.
+ * Simulates a stopped server for `lockholm custody report --stopped`, by rewriting the facts (the input of
+ * the report's rules) about the running server. Only disks and backups then give access.
  */
 import { assumed } from '../../../custody/basis.ts';
 import type { Fact, Facts } from '../../../custody/facts.ts';
@@ -25,7 +25,8 @@ function whenOff(fact: Fact, host: string): readonly Fact[] {
   // A hardware HSM works without the server.
   if (fact.fact === 'proc' && fact.host === host && fact.role !== DEVICE_ROLE)
     return [{ ...fact, state: 'stop', basis: supposed }];
-  // An attacker with root needs a running machine. A stolen server is a separate party, which stays.
+  // An attacker with root needs a running machine. The attacker with a stolen server is modelled separately,
+  // and stays.
   if ('party' in fact && fact.party === ROOT_ATTACKER) return [];
   return [fact];
 }

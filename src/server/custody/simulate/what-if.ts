@@ -2,8 +2,8 @@
  * Simulates changes for a what-if custody question, such as moving a key to your own HSMs: see
  * docs/internals/decisions/custody-levels.md#what-if.
  *
- * A simulation replaces the input of the fact collector. So the same code evaluates it, with the real
- * policies, people and history of the key or bucket in question (the "subject").
+ * A simulation changes the data that the custody report reads from the server. The usual code then evaluates
+ * that data, with the real policies, people and history of the key or bucket in question (the "subject").
  */
 
 import type { WhatIf } from '../../../base/aws/shapes/lockholm.ts';
@@ -51,7 +51,7 @@ export const simulateHsms = (
 
 /**
  * Returns an HSM source in which no quorum of administrators can be bypassed. Clusters without a quorum get
- * the smallest, which is two.
+ * the smallest possible quorum, which is two.
  */
 export const simulateQuorum = (hsms: HsmFacts): HsmFacts => ({
   ...hsms,
@@ -132,7 +132,8 @@ export const tenantsIn = (facts: readonly Fact[]): readonly string[] =>
   );
 
 /**
- * Returns a function that adds facts stating that the tenant has the only external copy of these materials.
+ * Returns a function that adds facts (inputs of the custody rules) stating that the tenant has the only
+ * external copy of these materials.
  */
 export const heldByTenant = (materials: readonly string[]) => (facts: readonly Fact[]) => [
   ...facts,
@@ -183,8 +184,8 @@ export function simulateSubject(found: FoundSubject, whatIf: readonly WhatIf[], 
 }
 
 /**
- * Returns the subject under a key in the owner's own HSMs. The material is new, because moving it would not
- * undo its past exposure. A KMS key keeps its policy and grants.
+ * Returns the subject under a key in the owner's own HSMs. The material is new, because moving the old
+ * material would not undo its past exposure. A KMS key keeps its policy and grants.
  */
 function inOwnHsms(found: FoundSubject, now: number): FoundSubject {
   const materials = [newMaterial(found.account, now, newClusters.own)];

@@ -16,14 +16,15 @@ import { diskStates } from '../model/report.ts';
 import { namesOf } from '../text/party-names.ts';
 
 /**
- * Looks up a disk by any name that `findDisk` accepts. Returns undefined if the name is not that of a disk.
- * Rejects with SubjectError if the disk does not exist.
+ * Looks up a disk by its ID, its ARN or `ACCOUNT/REGION/ID`. Returns undefined if the name is not that of a
+ * disk. Rejects with SubjectError if the disk does not exist.
  */
 export async function findDiskSubject(rows: Rows, name: string): Promise<FoundSubject | undefined> {
   if (!/^(?:arn:aws:ec2:|(?:[0-9]{12}\/[a-z0-9-]{1,40}\/)?(?:vol|snap)-[0-9a-f]{17}$)/.test(name))
     return undefined;
   const disk = await findDisk(rows, name);
   if (disk === undefined) {
+    // A bucket's name may look like the ID of a volume.
     if (!name.startsWith('arn:') && (await rows.get(bucketTable, name))) return undefined;
     throw new SubjectError(`there is no volume or snapshot ${name}`);
   }
@@ -55,7 +56,7 @@ export function diskState(
 }
 
 /**
- * Returns paragraphs about the attached volumes of a key, or about a disk and the others that share its
+ * Returns paragraphs about the attached volumes of a key, or about a disk and the other disks that share its
  * content.
  */
 export function diskNotes(

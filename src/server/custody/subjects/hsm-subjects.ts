@@ -1,7 +1,7 @@
 /**
- * Looks up the HSM "subjects" of a custody question by name. A subject is either a whole cluster, which
- * stands for all keys that never left it, or a single key that was exported or imported. A "family" is a
- * cluster with all clusters that descend from it through backups.
+ * Looks up the HSM "subjects" of a custody question ("who can read this?") by name. A subject is either a
+ * whole cluster, which stands for all keys that never left it, or a single key that was exported or imported.
+ * A "family" is a cluster with all clusters that descend from it through backups.
  */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -82,5 +82,6 @@ async function clusterOf(rows: Rows, id: string): Promise<ClusterRecord | undefi
   return undefined;
 }
 
+/** Whether the cluster was ever activated, so that it may have keys. */
 const hadUsers = ({ state, nextBackup }: ClusterRecord): boolean =>
   state === 'ACTIVE' || nextBackup !== undefined;

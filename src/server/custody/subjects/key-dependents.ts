@@ -20,7 +20,7 @@ import type { Sources } from '../collect/sources.ts';
 const MAX_DEPENDENTS = 1000;
 
 /**
- * Returns the dependents of the key `arn`. `sources` MUST be the view of `account`.
+ * Returns the dependents of the key `arn`. `sources` MUST be restricted to `account` (../tenant/sources.ts).
  *
  * @throws SubjectError if `arn` is not a key of that account, or if the keys of one of its buckets are not
  *   known.

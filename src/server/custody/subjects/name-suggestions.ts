@@ -1,4 +1,7 @@
-/** Suggests existing aliases, buckets and clusters if a custody question names one that does not exist. */
+/**
+ * Suggests existing aliases, buckets and clusters if a question to the custody report uses a name that does
+ * not exist.
+ */
 
 import { nearest } from '../../../base/text/did-you-mean.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -8,6 +11,7 @@ import { aliasTable } from '../../services/kms/index.ts';
 import { bucketTable } from '../../services/s3/index.ts';
 import { joinWords } from '../text/party-names.ts';
 
+/** The most names that a suggestion lists. */
 const SHOWN = 5;
 
 /** Returns text to append to an error: ` Did you mean alias/payroll?`, or a few of the existing names. */

@@ -1,7 +1,8 @@
 /**
  * Lists, page by page, everything that the full custody report covers (its "subjects"): keys, destroyed keys,
  * SSE-S3 root keys, buckets, HSM clusters, and other encrypted resources. Each kind is one stage of the
- * listing. Destroyed keys are found through their lineage rows, which record the history of key material.
+ * listing. Destroyed keys are found through their "lineage" rows in the database, which record the history of
+ * key material.
  */
 
 import { keyArn } from '../../../base/ids.ts';
@@ -30,12 +31,12 @@ const stages = [
   ...encryptedTypes.map(({ table }) => table.name),
 ];
 type Stage = TableName;
-/** The number of lineage rows scanned per page. Each material of a destroyed key has several. */
+/** The number of lineage rows scanned per page. Each material of a destroyed key has several rows. */
 const LINEAGE_PAGE = 500;
 
 /**
- * Returns a page, which may be empty even if more follow. An invalid cursor restarts the listing instead of
- * failing.
+ * Returns a page, which may be empty even if more pages follow. An invalid cursor restarts the listing
+ * instead of failing.
  */
 export async function pageOfSubjects(
   rows: Rows,
@@ -69,7 +70,7 @@ async function namesOf(
   found: readonly Stored<object>[],
   after: string,
 ): Promise<readonly string[]> {
-  // A snapshot's ARN has no account, so only a scan would find it.
+  // Name a snapshot by its row ID. Its ARN has no account, so looking up the ARN would need a scan.
   if (stage === 'snapshot') return found.map(({ id }) => id);
   const type = encryptedTypes.find(({ table }) => table.name === stage);
   if (type !== undefined) return found.map(type.nameOf).map((at) => type.arn(at, at.name));

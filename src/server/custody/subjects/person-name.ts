@@ -12,7 +12,7 @@ export interface Person {
 
 /**
  * Parses a caller's name. A session stands for its role. Returns undefined for other text, which may be the
- * name of an account or of a declared party.
+ * name of an account or of a person or company that the operator has declared.
  */
 export function parsePerson(name: string): Person | undefined {
   if (['anybody', 'anyone', 'anonymous', '*'].includes(name.toLowerCase())) return { account: 'anybody' };

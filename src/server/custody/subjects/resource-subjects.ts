@@ -1,6 +1,6 @@
 /**
- * Looks up other resources that services declare as encrypted under KMS keys. The custody report evaluates
- * each like an object under those keys.
+ * Looks up any resource whose type, in its service's definition, is marked as encrypted under KMS keys. The
+ * custody report evaluates such a resource like an S3 object under those keys.
  */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';

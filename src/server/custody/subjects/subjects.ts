@@ -71,8 +71,8 @@ export async function findSubject(rows: Rows, given: string): Promise<FoundSubje
 }
 
 /**
- * Like `findSubject`, but a bucket also gets the materials of its deleted objects. Custody answers MUST use
- * this function.
+ * Like `findSubject`, but a bucket also gets the key materials of its deleted objects, which may still be on
+ * disk or in a backup. Custody answers MUST use this function.
  */
 export async function findWithHistory(sources: Sources, given: string): Promise<FoundSubject> {
   const found = await findSubject(sources.rows, given);
@@ -87,7 +87,8 @@ export async function findWithHistory(sources: Sources, given: string): Promise<
   const whole = { ...found, earlier: [...earlier, ...used.filter((each) => !addsNothing(each))] };
   if (materials.length > 0) return whole;
   const [backups, { nodes }] = await Promise.all([sources.backups(), sources.machine()]);
-  // PostgreSQL keeps deleted rows even after an erasure.
+  // In a high-availability cluster, every material counts, because PostgreSQL keeps deleted rows even after
+  // `storage erase`.
   const remaining = used.filter((each) => nodes !== undefined || hasCopy(each, backups));
   if (remaining.length === 0)
     throw new EmptyBucketError(
@@ -129,8 +130,8 @@ async function aliased(rows: Rows, row: string): Promise<readonly KeyName[]> {
 }
 
 /**
- * Combines a key id with the account and Region of a row id, `<account>/<region>/...`. Returns nothing if one
- * is invalid.
+ * Combines a key id with the account and Region of a database row ID, `<account>/<region>/...`. Returns an
+ * empty list if any part is invalid.
  */
 export function keyInRow(row: string, id: string): readonly KeyName[] {
   const [account = '', region = ''] = row.split('/');
@@ -139,8 +140,8 @@ export function keyInRow(row: string, id: string): readonly KeyName[] {
 }
 
 /**
- * Finds a key by id, or a destroyed key through its lineage. For a multi-Region key, it returns the primary
- * key.
+ * Finds a key by id, or a destroyed key through its lineage (the recorded history of its material). For a
+ * multi-Region key, it returns the primary key.
  */
 async function keysOfId(rows: Rows, id: KeyId): Promise<readonly KeyName[]> {
   for await (const { id: row, value } of scanAll(rows, keyTable, ''))

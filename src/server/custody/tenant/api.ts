@@ -1,6 +1,6 @@
 /**
- * The custody API operations for one tenant's account. They are those that the operator also has (../api.ts),
- * plus those for the console and for previewing changes to keys.
+ * The custody report's API operations for one tenant's account. It has the operations that the operator also
+ * has (../api.ts), and adds operations for the console and for previewing changes to keys.
  */
 
 import type { CustodySubject } from '../../../base/aws/shapes/lockholm.ts';
@@ -24,7 +24,10 @@ import { declarationText } from '../text/declarations.ts';
 import { partyText } from '../text/party-names.ts';
 import { theftSummary } from '../theft/text.ts';
 
-/** Returns the operations. `sources` MUST be the view of `account`: see sources.ts. */
+/**
+ * Returns the operations. `sources` MUST be restricted to `account` by `tenantSources`. `show` replaces the
+ * unique IDs in a stored policy with ARNs.
+ */
 export function tenantApi(sources: ReporterParts, account: AccountId, show: ShowPolicy): CustodyApi {
   const reporter = new Reporter(sources);
   return {

@@ -10,14 +10,15 @@ import { declaredFacts } from '../collect/parties/declared.ts';
 import { People, SERVER_ROLES, UNNAMED } from '../collect/parties/people.ts';
 import type { Declared } from '../records/declarations.ts';
 
+/** The account that asks for the report. */
 export interface Viewer {
   readonly id: string;
   readonly name: string;
   /** The ids and names of all other accounts. */
   readonly others: Pick<ReadonlySet<string>, 'has'>;
-  /** Every tenant can read the names of the custodians in their rules. */
+  /** The names of the custodians, who approve sensitive operations. Every tenant can read these names. */
   readonly custodians?: readonly string[];
-  /** The issuers that the account has registered, or has had sessions from. */
+  /** The OIDC issuers that the account has registered, or has had sessions from. */
   readonly issuers?: readonly string[];
   /** Whether a machine, user, process, place, secret, key or material belongs to another account. */
   readonly isForeign: (name: string) => boolean;
@@ -26,6 +27,7 @@ export interface Viewer {
 /** The kinds of party that get access from their role alone. */
 const ROLES = [...SERVER_ROLES, 'hsm-administrator', 'crypto-user', 'root-credential'];
 
+/** The fields of a declaration that name something to which a party has access. */
 const THINGS = ['host', 'user', 'process', 'place', 'secret', 'material', 'key', 'issuer'];
 const thingsIn = ({ about }: Declared): readonly string[] => THINGS.flatMap((field) => about[field] ?? []);
 
@@ -49,7 +51,7 @@ export function declarationsFor(viewer: Viewer, all: readonly Declared[]): reado
     (account === undefined || accountAliases(viewer.id, viewer.name).includes(account));
   const parties = all.filter(({ fact }) => fact === 'party');
   // All declared parties of a kind share its role, so one placeholder without a jurisdiction stands for the
-  // hidden ones.
+  // hidden parties.
   const placeholders = ROLES.flatMap((kind) => {
     const hidden = parties.find((fact) => fact.about.kind === kind && !isShown(fact));
     if (hidden === undefined) return [];

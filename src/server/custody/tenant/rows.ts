@@ -1,6 +1,6 @@
 /**
- * A read-only view of the store that shows only one account's rows, for that tenant's custody report. A read
- * fails on a damaged row that may be the account's, because an answer without the row could understate
+ * A read-only view of the database that shows only one account's rows, for that tenant's custody report. A
+ * read fails on a damaged row that may be the account's, because an answer without the row could understate
  * access. Damaged rows of other accounts are skipped.
  */
 
@@ -53,7 +53,10 @@ function ownershipOf(table: string): Ownership {
   return found[0] as Ownership;
 }
 
-/** The prefix of the lineage rows that are keyed by hash: `arrival/<hash>/<account>/...`. */
+/**
+ * The prefix of the lineage rows (the history of key material) that are keyed by hash:
+ * `arrival/<hash>/<account>/...`.
+ */
 const ARRIVAL = 'arrival/';
 
 const refuse = (): Promise<never> =>
@@ -73,8 +76,8 @@ export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
   }
 
   /**
-   * Whether a damaged row may be the account's. Its member `account` cannot be trusted, so other rows must
-   * decide.
+   * Whether a damaged row may be the account's. Its member `account` cannot be trusted, so the owner is
+   * determined from other rows.
    */
   async function mayOwnDamaged(table: string, id: string): Promise<boolean> {
     if (table === 'bucket') return (await rows.get(bucketsByAccount, `${account}/${id}`)) !== undefined;
@@ -122,8 +125,8 @@ export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
   }
 
   /**
-   * Returns a bucket's totals. The owner is checked after the read, because another account can take the name
-   * at any time.
+   * Returns a bucket's tallies, the running counts of its objects by key. The owner is checked after the
+   * read, because another account can take the name at any time.
    */
   async function tallies(bucket: string): ReturnType<Rows['tallies']> {
     const found = await rows.tallies(bucket);

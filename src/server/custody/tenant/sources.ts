@@ -1,7 +1,7 @@
 /**
  * Builds one tenant's view of the server for the custody report, with everything about other accounts
  * removed: see docs/internals/decisions/custody-reach.md#a-tenants-report. Each source is listed explicitly,
- * so a new one is a type error until it has been reviewed.
+ * so a new data source is a type error until it has been reviewed.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -99,7 +99,8 @@ export async function tenantSources(
     },
     checksNoSignatures: all.checksNoSignatures,
     deliveries: async (topic) => deliveriesFor(account, await all.deliveries(topic)),
-    // A tenant learns the audit log's size only from the checkpoint, which is public.
+    // A tenant learns the audit log's size only from the checkpoint (the log's signed hash), which is public.
+    // So the audit log itself (`journal`) appears empty.
     tree: all.tree,
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
     admit: async (found, collected) => {
@@ -111,7 +112,7 @@ export async function tenantSources(
 
 /**
  * Limits on a tenant's question. An evaluation blocks all other questions, and its time grows faster than the
- * numbers of facts and other accounts, both of which tenants control.
+ * numbers of facts (inputs of the custody rules) and of other accounts, both of which tenants control.
  */
 const MAX_FACTS = 500;
 const MAX_EXTERNAL_PRINCIPALS = 20;
@@ -129,9 +130,9 @@ function requireEvaluable({ name, account, under }: FoundSubject, { facts }: Col
 }
 
 /**
- * Hides which accounts the other issuer files belong to, but not that they exist. A shared issuer name must
- * stay shared. Otherwise the jurisdiction that is declared for another account's cluster would count for this
- * one's.
+ * Hides the accounts of other tenants' OIDC issuers, but keeps the issuers' names. The report must still see
+ * that two accounts use the same name. Otherwise the jurisdiction that is declared for another account's
+ * Kubernetes cluster would count for this account's cluster.
  */
 const issuersFor = (account: AccountId, all: readonly SuppliedIssuer[]): readonly SuppliedIssuer[] =>
   all.map((each) =>
@@ -153,7 +154,7 @@ async function issuersOfAccount(all: ReporterParts, rows: Rows, account: Account
   ];
 }
 
-/** Names another account's caller by its account only, as the owner's log does. */
+/** Names another account's caller by its account only, as the owner's audit log does. */
 function callerFor(account: AccountId, arn: string): string {
   const owner = accountInArn(arn);
   return owner === '' || owner === account ? arn : `arn:aws:iam::${owner}:root`;
@@ -168,7 +169,10 @@ function countsFor(account: AccountId, counts: ReadonlyMap<string, number>): Rea
   return sums;
 }
 
-/** Omits the credentials of other accounts, and hides which of those accounts received something. */
+/**
+ * Filters the audit log's records of who received data or credentials. It omits the credentials of other
+ * accounts, and hides which other account received something.
+ */
 function deliveriesFor(account: AccountId, all: readonly Delivery[]): readonly Delivery[] {
   const isForeign = (name: string) => ![name, account].includes(originOf(name));
   return all.flatMap((delivery) => {
@@ -182,8 +186,8 @@ function deliveriesFor(account: AccountId, all: readonly Delivery[]): readonly D
 const OWNED = /^(?:[0-9a-f]{64}$|(?:hsm-keys?|customer-keys|credential|s3-root|sse-s3|sse-c|arn):)/;
 
 /**
- * Returns the ids of the account's keys, materials, clusters, buckets and S3 roots, if a declaration could
- * name one.
+ * Returns the ids of the account's keys, materials, clusters, buckets and SSE-S3 root keys. The set is empty
+ * if no declaration of the operator names such an ID.
  */
 async function idParts(rows: Rows, declared: readonly Declared[]): Promise<ReadonlySet<string>> {
   const parts = new Set<string>();
@@ -198,8 +202,8 @@ async function idParts(rows: Rows, declared: readonly Declared[]): Promise<Reado
 
 /**
  * Returns what the account may see. If a row of another account is damaged, that account's names are not
- * known, so every name that may be one of them counts as foreign. The declarations with such a name are
- * hidden, and the answer assumes the worst instead.
+ * known, so every name that may belong to that account counts as foreign. The declarations with such a name
+ * are hidden, and the answer assumes the worst instead.
  */
 async function viewerOf(
   all: ReporterParts,

@@ -17,13 +17,13 @@ const groups = new Map([
   [THIS, 'this server’s machine'],
 ]);
 
-/** Returns the words for the name of a party, a machine, a process, a place or a secret. */
+/** Returns the words for the name of a person or company, a machine, a process, a place or a secret. */
 export const nameText = (name: string): string =>
   groups.get(name) ?? (partyText(name) === name ? thingText(name) : partyText(name));
 
 /**
- * The sentence for each kind of fact. The arguments are in the order of `vocabulary`, and an absent one is
- * `-`.
+ * The sentence for each kind of fact. The arguments are in the order of the fact's fields, and an absent
+ * argument is `-`.
  */
 const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[]) => string>>> = {
   party: (party, kind) => `${party} takes part as ${kind}`,
@@ -56,7 +56,10 @@ const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[])
   tls: (process) => `calls to ${process} are encrypted`,
 };
 
-/** Returns a fact's text as a sentence. Other text is unchanged, as is a fact in which a name has a comma. */
+/**
+ * Turns a fact such as `root(Ann, host)` into a sentence. Returns the text unchanged if it is not a known
+ * fact, or if a name in it contains a comma.
+ */
 export function declarationText(text: string): string {
   const [, name = '', list = ''] = /^([a-z]+)\((.*)\)$/s.exec(text) ?? [];
   if (!Object.hasOwn(sentences, name)) return text;

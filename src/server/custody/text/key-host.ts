@@ -5,7 +5,7 @@
 
 export const KEEPS_WHAT_IT_READ = 'They keep any data or data keys that they have decrypted.';
 
-/** Continues "This assumes that". */
+/** A clause that follows the words "This assumes that". */
 export const KEY_HOST_IS_SAFE =
   'the key host is neither stolen nor broken into, and that nobody tampered with the server when key material was created or imported.';
 

@@ -12,7 +12,7 @@ export const OPERATOR_AS_ONE = 'operator-as-one';
 export const UNDECLARED_AUTHORITY = `authority:${UNDECLARED_JURISDICTION}`;
 
 export interface PartyNames {
-  /** The name to show if no party of this kind is declared. */
+  /** The name to show if the operator has not named a party of this kind. */
   readonly called: string;
   /** The role to show after the name of a declared party. */
   readonly role: string;
@@ -135,7 +135,7 @@ export const partyNames: Readonly<Record<PartyKind | JointKind | SourceKind, Par
   ),
 };
 
-/** The kinds of parties that own the keys. */
+/** The kinds of party that belong to the keys' owner. */
 export const tenantKinds: readonly string[] = [
   'tenant',
   'hsm-administrator',

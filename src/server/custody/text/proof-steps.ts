@@ -1,7 +1,7 @@
 /**
  * Puts a custody proof into words, for `custody ask --why` and for the pictures of access paths. A proof is
- * the tree of rules and facts by which an actor (a person, company or group) gets to the data: see
- * custody/explain.ts.
+ * the tree of rules and facts (statements about the system) by which an actor (a person, company or group)
+ * gets to the data: see custody/explain.ts.
  */
 
 import type { Step as PathStep } from '../../../base/aws/shapes/lockholm.ts';
@@ -23,8 +23,8 @@ import { type AccessPath, type AccessStep, stepSentence } from '../collect/calle
 import { capitalize, joinWords, partyText } from './party-names.ts';
 
 /**
- * Returns the steps in the order in which an actor would take them, each once. `calls` are the access paths
- * that explain each use of the API.
+ * Returns the steps in the order in which an actor would take them, each once. `calls` has the API calls and
+ * permissions behind each use of the API.
  */
 export function pathSteps(proof: Step, calls: readonly AccessPath[] = []): readonly PathStep[] {
   const steps = new Map<string, PathStep>();
@@ -58,6 +58,7 @@ export const stepLines = (steps: readonly PathStep[]): readonly string[] =>
     ...Because.map(({ Text, Basis }) => `   ${Text} (${Basis})`),
   ]);
 
+/** The verb for each kind of conclusion, such as `has` in `has(seal)`. */
 const verbs = new Map([
   ['at', 'control the machine'],
   ['inside', 'read the memory of'],
@@ -69,6 +70,7 @@ const verbs = new Map([
   ['next', 'replace the program of'],
 ]);
 
+/** Describes what a conclusion lets the actor do, such as "get the seal" for `has(seal)`. */
 export function gainText(atom: string): string {
   if (atom === `at(${OWN_MACHINE})`) return `control ${OWN_MACHINE}`;
   const open = atom.indexOf('(');
@@ -129,7 +131,7 @@ const wholeNames = new Map([
 
 /**
  * Returns the words for a process, place or secret. Keys are not named, because equivalent keys share one
- * picture.
+ * diagram.
  */
 export function thingText(name: string): string {
   if (/^(?:[0-9a-f]{64}$|hsm-key:|customer-keys:)/.test(name)) return 'the key material';
@@ -158,7 +160,8 @@ function factDescription(fact: Fact): string {
     case 'reachable':
       return `everybody can reach ${process}`;
     case 'keeper':
-      // The placeholder `keeper` is named after the seal, so its name would only repeat the fact.
+      // Avoid the display name of the placeholder `keeper`, because that name already says that it keeps the
+      // seal.
       return `${fact.party === 'keeper' ? 'one of the operator’s people' : who} has ${thingText(fact.secret)}`;
     case 'share':
       return isApprovable(fact.secret)

@@ -4,6 +4,7 @@
  * words in capitals are placeholders.
  */
 
+/** The steps that let two of three people unseal the server, and verify their shares. */
 export const ADD_QUORUM = [
   'Have three people each run age-keygen -o KEY_FILE on their own machine, and send you the public key. If you are alone, create all three, each on its own USB drive. Never store a KEY_FILE on the server: attach its drive only to unseal, or unseal from its own machine (docs/deployment/seal-and-auto-unseal.md).',
   'lockholm seal add quorum --threshold 2 first=PUBLIC_KEY_1 second=PUBLIC_KEY_2 third=PUBLIC_KEY_3',
@@ -12,8 +13,8 @@ export const ADD_QUORUM = [
 ];
 
 /**
- * The step that rotates the seal. Until then, a removed slot may still unseal from remnants of the file on
- * disk.
+ * The step that rotates the seal. Until then, a slot (a way to unseal) that was removed may still work with
+ * remnants of the old file on disk.
  */
 export const ROTATE_SEAL = 'lockholm seal rotate --yes';
 

@@ -1,10 +1,10 @@
 /**
  * Builds an account's checklist after a reported theft of the server's seal and data. It lists everything
  * through which the attacker can still read new data, each with the steps that fix it. The list is computed
- * from the current rows, so an item disappears when it is fixed, and returns if the fix is undone.
+ * from the current database, so an item disappears when it is fixed, and returns if the fix is undone.
  *
  * The order matters. An attacker who can still call the APIs would read the data under new keys too, and a
- * bucket can move to new material only after its key has some.
+ * bucket can move to new material only after its key has been rotated.
  */
 
 import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
@@ -42,12 +42,14 @@ import { transferredKeys } from '../subjects/hsm-subjects.ts';
 import { MOVE_CREDENTIALS } from '../text/seal-steps.ts';
 import { securingSteps } from './securing.ts';
 
+/** The account whose checklist is built, with the data about the theft. */
 export interface Scope extends TheftParts {
   readonly account: AccountId;
   /** If it is set, only these keys, buckets, volumes and clusters are examined. */
   readonly only?: readonly string[];
 }
 
+/** The functions that find each kind of item, in the order of the checklist. */
 const finders = [
   credentialsFile,
   accessKeys,
@@ -92,6 +94,7 @@ async function* accessKeys(scope: Scope): AsyncGenerator<TheftItem> {
   }
 }
 
+/** Lists the permissions for external principals, which the attacker may have added. */
 async function* rights({ rows, stolen, account, machine }: Scope): AsyncGenerator<TheftItem> {
   if (stolen.isSecured(account)) return;
   const signIn = machine.signIn && ownSignIn(machine.signIn, account);
@@ -170,8 +173,8 @@ async function usesStolenMaterial(
 }
 
 /**
- * Whether the key's current material is stolen. The row of a key in HSMs lists no material, so its only
- * material is used.
+ * Whether the key's current material is stolen. The record of a key in HSMs lists no materials, so the key's
+ * only material is taken from its history.
  */
 async function hasStolenCurrentMaterial(stolen: Stolen, key: KeyHistory | undefined): Promise<boolean> {
   const current = key?.record?.materials.find(({ state }) => state === 'CURRENT') ?? key?.materials.at(-1);

@@ -20,8 +20,8 @@ import { findRemaining } from './remaining.ts';
 import { findOwnerToContact } from './securing.ts';
 
 /**
- * The steps that replace a stolen CA. This item leaves the checklist at the restart, so the error for an
- * untrusted certificate repeats the later steps.
+ * The steps that replace a stolen CA. The item disappears from the checklist once the server has restarted,
+ * so the CLI's error for an untrusted certificate repeats the remaining steps.
  */
 const REPLACE_AUTHORITY = [
   'Stop the server.',
@@ -32,6 +32,7 @@ const REPLACE_AUTHORITY = [
   'For a profile: cp ca.pem "$(aws configure get ca_bundle --profile PROFILE)"',
 ];
 
+/** Converts a checklist item from the API's form to the report's, whose members are in lower case. */
 const lowerItem = (account: string, { Kind, Name, Why, Steps }: TheftItem) => ({
   account,
   kind: Kind,
@@ -114,7 +115,7 @@ async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<Pick<An
     ...(await findOwnerToContact(parts, account)),
     ...(await findRemaining({ ...parts, account, only })),
   ];
-  // Skip suspicious permissions, because securing the account shows them and asks which to keep.
+  // Skip suspicious permissions, because securing the account shows them and asks which of them to keep.
   const steps = [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'right' ? [] : Steps)))];
   const now = found.disk ? 'Copy it through a snapshot under a new key' : 'Follow the listed steps';
   const next =

@@ -17,8 +17,9 @@ import { SECURE_ACCOUNT, type TheftParts } from '../collect/secrets/stolen.ts';
 type Parts = Pick<TheftParts, 'rows' | 'stolen'>;
 
 /**
- * Whether the operator must issue the owner a new access key. Otherwise `account secure` gets the key itself,
- * from the operator's socket or encrypted to a registered recipient.
+ * Whether the operator must issue the owner a new access key. Otherwise `lockholm account secure` obtains the
+ * access key by itself: from the operator's socket, or encrypted to a public key that the owner has
+ * registered.
  */
 const needsIssuedKey = async ({ rows, stolen }: Parts, account: string): Promise<boolean> =>
   account !== FIRST_ACCOUNT && !stolen.isSecured(account) && (await getRules(rows)) === undefined;
@@ -29,7 +30,10 @@ async function isSuspended({ rows, stolen }: Parts, id: string): Promise<boolean
   return account !== undefined && suspendingRestore(account, restore?.value) !== undefined;
 }
 
-/** Returns the steps of the account's owner. A suspended account refuses the access keys that it had. */
+/**
+ * Returns the steps for the account's owner. If a restore has suspended the account, its old access keys no
+ * longer work, so the steps obtain a new key.
+ */
 export async function securingSteps(parts: Parts, account: string): Promise<readonly string[]> {
   if (await needsIssuedKey(parts, account)) return secureWithIssuedKeyCommands(account);
   if (!(await isSuspended(parts, account))) return [SECURE_ACCOUNT];

@@ -1,8 +1,8 @@
 /**
  * Runs the custody report on a worker thread (docs/internals/decisions/fair-scheduling.md). An evaluation can
  * take a second and cannot be interrupted, so it would otherwise delay other requests. The thread has no
- * server state, and requests each row from the API process's main thread. This file is the main thread's
- * side, and worker.ts is the other.
+ * server state, and requests each database row from the API process's main thread. This file is the main
+ * thread's side, and worker.ts is the other.
  */
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import { messageOf, ServiceError } from '../../../base/errors.ts';
@@ -37,7 +37,10 @@ const IDLE_MS = 15 * 60_000;
  * starts a new thread.
  */
 const resourceLimits = { maxOldGenerationSizeMb: 1024 };
-/** A message is copied without yielding, so a long list is sent in parts. */
+/**
+ * The maximum number of list items in one message. Copying a message blocks the event loop, so a long list is
+ * sent in parts.
+ */
 const ITEMS_PER_MESSAGE = 100;
 
 interface Running extends Pick<ThreadOptions, 'signal'> {
@@ -50,7 +53,10 @@ export class CustodyThread {
   readonly #sources: ApiProcessSources;
   readonly #calls: Calls;
   readonly #questions = new PendingCalls<unknown>();
-  /** The errors of the sources, so that a question fails with the original one. */
+  /**
+   * The errors that the data sources have thrown, by call ID, so that a question can fail with the original
+   * error.
+   */
   readonly #errors = new LruCache<unknown>({ bytes: MIB, entries: 1000, sizeOf: smallValue });
   #running: Running | undefined;
   #idle: NodeJS.Timeout | undefined;
@@ -61,8 +67,8 @@ export class CustodyThread {
   }
 
   /**
-   * Answers from the view of `account`, or from the operator's if it is undefined. Starts the thread if
-   * necessary.
+   * Runs an operation on behalf of the tenant `account`, or of the operator if `account` is undefined. Starts
+   * the thread if necessary.
    */
   async answer<N extends keyof Operations>(
     account: AccountId | undefined,
@@ -70,6 +76,7 @@ export class CustodyThread {
     input: Parameters<Operations[N]>[0],
   ): Promise<Awaited<ReturnType<Operations[N]>>> {
     clearTimeout(this.#idle);
+    // A "party" is the caller to which the scheduler charges work. The thread itself belongs to the server.
     this.#running ??= asParty(SERVER_PARTY, () => this.#start());
     const running = this.#running;
     const question = { is: 'question', party: currentParty(), account, name, input } as const;

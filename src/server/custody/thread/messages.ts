@@ -12,12 +12,12 @@ import type { Permitted } from '../ask/who-can.ts';
 import type { ClusterParts } from '../collect/hsms/clusters.ts';
 import type { ReporterParts } from '../model/parts.ts';
 
-/** The members that a tenant's view or a question adds. */
+/** The members of the data sources that the worker adds by itself, for a tenant or for a simulation. */
 type Added = 'viewer' | 'supposedLaws' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';
 
 /**
- * The data sources on the main thread. None is optional, so that a new one is a type error until the worker
- * has it too.
+ * The data sources on the main thread. No member is optional, so that a new source is a type error until the
+ * worker has it too.
  */
 export interface ApiProcessSources {
   readonly all: Required<Omit<ReporterParts, Added | 'hsm'>>;
@@ -55,8 +55,8 @@ export type Calls = {
 };
 
 /**
- * The operations of the thread. Only the operator may call `WhoCan`, and tenants have some that the operator
- * lacks.
+ * The operations of the thread. Only the operator may call `WhoCan`, and some other operations are only for
+ * tenants.
  */
 export type Operations = {
   [N in CustodyOperation]: (input: CustodyInput<N>) => Promise<CustodyOutput<N>>;
@@ -72,13 +72,20 @@ export interface ThreadOptions extends Pick<ClusterParts, 'otherMachine'> {
   readonly signal: Int32Array<SharedArrayBuffer>;
 }
 
-/** An error in a form that can cross threads, where it would otherwise lose its class. */
+/**
+ * An error in a form that can be sent between threads, because an `Error` would lose its class. It comes from
+ * a data source on the main thread (`front`), is an API error (`service`), or is any other error in the
+ * worker (`thread`).
+ */
 export type Failure =
   | {
       readonly of: 'front';
       readonly id: number;
       readonly message: string;
-      /** The error classes that the worker distinguishes: a TlogError by its code, and RowError. */
+      /**
+       * The error classes that the worker distinguishes: a TlogError (a failed verification of the audit log)
+       * by its code, and RowError (a damaged database row).
+       */
       readonly kind: 'malformed' | 'mismatch' | 'row' | undefined;
     }
   | {

@@ -15,6 +15,7 @@ import type { ApiProcessSources, Calls, Readings, ThreadOptions } from './messag
 export interface ApiProcessCalls {
   /** Returns a function that yields the value from the main thread's latest message. */
   reading<N extends keyof Readings>(name: N): () => Readings[N];
+  /** Returns a function that calls the main thread asynchronously. */
   later<N extends keyof Calls>(
     name: N,
   ): (...args: Parameters<Calls[N]>) => Promise<Awaited<ReturnType<Calls[N]>>>;
@@ -93,8 +94,8 @@ const refuse = (): Promise<never> =>
 
 function remoteRows({ later }: ApiProcessCalls): Rows {
   /**
-   * Every read goes to the main thread. This cache only keeps an unchanged row the same object, so that its
-   * policies are compiled once.
+   * A cache that returns the same object for an unchanged database row, so that the row's policies are
+   * compiled only once. It saves no reads: every read still goes to the main thread.
    */
   const known = new LruCache<Stored<unknown>>({ bytes: 16 * MIB, sizeOf: encodedSize });
 

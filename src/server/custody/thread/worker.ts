@@ -1,6 +1,7 @@
 /**
- * The entry point of the worker thread that answers custody questions. It reads all server state through
- * calls to the API process's main thread, where client.ts starts it.
+ * The entry point of the worker thread that computes the custody report. It reads all server state through
+ * calls to the API process's main thread, on which client.ts starts the worker. A message's `party` is the
+ * caller to which the scheduler charges the work.
  */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { ServiceError } from '../../../base/errors.ts';
@@ -37,8 +38,10 @@ const send = (message: FromThread): void => port.postMessage(message);
  * there.
  */
 const apiProcessFailures = new WeakMap<object, Failure>();
+/** Small values, such as the current time, from the main thread's latest message. */
 let readings: Readings;
 
+/** Returns the result of a call to the main thread, or throws its error. (`front` is the API process.) */
 function valueIn({ value, failure }: Outcome): never {
   if (failure?.of !== 'front') return value as never;
   const { kind, message } = failure;

@@ -33,14 +33,20 @@ export interface Permit {
 export interface AccessStep {
   /** `anybody`, `any account`, `issuer HOST`, or the ARN of an account's root, a user or a role. */
   readonly from: string;
-  /** Like `from`. In the last step, it is the ARN of the key or bucket. */
+  /**
+   * The principal that the step leads to, in the same form as `from`. In the last step, it is the ARN of the
+   * key or bucket.
+   */
   readonly to: string;
   /**
    * The API action, such as `sts:AssumeRole`. Empty if no call is needed, as for an account and its own
    * roles.
    */
   readonly action: string;
-  /** See `Effects` in server/platform/service/effects.ts. */
+  /**
+   * What the step gains: it `reads` the data, `becomes` another principal, changes the permissions of the
+   * `resource`, or takes over the `account`.
+   */
   readonly effect: 'reads' | 'becomes' | 'resource' | 'account';
   /** The resource's own permit comes first. Empty if ownership is enough. */
   readonly permits: readonly Permit[];
@@ -68,9 +74,9 @@ export interface Attempt {
   readonly alsoNeeds?: { readonly action: string; readonly resource: (account: AccountId) => string };
 }
 
-/** The best path of one party: a certain path if there is one, and otherwise the shortest. */
+/** The best path of one caller: a certain path if there is one, and otherwise the shortest. */
 export interface AccessPath {
-  /** The caller's name in the custody facts. The paths of `anybody` apply to every caller. */
+  /** The caller's name in the custody report. The paths of `anybody` apply to every caller. */
   readonly party: string;
   /** Where the path starts: an account ID, `issuer HOST`, `*` for any account, or `anybody`. */
   readonly origin: string;
@@ -80,8 +86,7 @@ export interface AccessPath {
 }
 
 /**
- * Permits to treat as removed. `collector.collect(question, cuts)` returns the facts and `paths` that would
- * remain.
+ * Permits to treat as removed (also called "cuts"), to simulate the access that would remain without them.
  */
 export type RemovedPermits = readonly Permit[];
 

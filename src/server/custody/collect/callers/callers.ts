@@ -1,9 +1,9 @@
 /**
  * Translates between the API's principals and the custody report's parties (people, companies and roles). It
- * produces the facts about who can read a subject, such as a key or bucket, through the API now, and who has
- * done so in the past.
+ * produces the facts (inputs of the custody rules) about who can read a subject, such as a key or bucket,
+ * through the API now, and who has done so in the past.
  *
- * reach.ts finds access paths from "origins": accounts, token issuers, and anonymous callers. The custody
+ * reach.ts finds access paths from "origins": accounts, OIDC issuers, and anonymous callers. The custody
  * rules reason about parties, which have owners and jurisdictions. If the two were not matched, a partner
  * that is declared by name would get a "No" while its account can read the data.
  *
@@ -45,7 +45,10 @@ interface CallersParts extends RecipientParts {
   readonly accountNames: ReadonlyMap<string, string>;
 }
 
-/** The collectors add all facts about parties of these kinds. If such a party has none, it has no access. */
+/**
+ * The kinds of party whose access the server can determine by itself. If no fact mentions such a party, it
+ * has no access.
+ */
 const kindsWithOwnFacts: readonly string[] = [
   'staff',
   'service-account',
@@ -64,7 +67,7 @@ const SUPPLIER =
 /** Produces the facts about API callers. One instance serves all subjects on a page of the report. */
 export class Callers {
   readonly #parts: CallersParts;
-  /** The accounts and issuers that a declared party is named after. */
+  /** The accounts and issuers for which the operator has declared a party. */
   readonly #declared: readonly string[];
 
   constructor(parts: CallersParts) {
@@ -106,7 +109,10 @@ export class Callers {
     return people.named.filter((party) => names.includes(party));
   }
 
-  /** Returns who can have a key used on the subject's data. */
+  /**
+   * Returns the callers that can use the key on the subject's data, as if the permissions in `cuts` were
+   * removed.
+   */
   async accessTo(key: KeyHistory, question: Question, cuts: RemovedPermits): Promise<AccountsWithAccess> {
     const { reach, sources, people, accountNames, proxies } = this.#parts;
     const { caller } = question;
@@ -152,7 +158,7 @@ export class Callers {
   /**
    * Returns the resources whose policies control access to the key. That is usually the key itself. But an
    * SSE-S3 root key has no policy, and the policy of an AWS managed key allows the whole account. For those
-   * keys, it is the bucket or the volume.
+   * keys, the bucket or the volume controls access.
    */
   async #gates(key: KeyHistory, question: Question): Promise<readonly Gate[]> {
     const { record, nameInFacts } = key;
@@ -168,7 +174,7 @@ export class Callers {
       const isOne = 'object' in subject && subject.object.startsWith(prefix);
       return bucketGate(sources.rows, bucket, isOne ? subject.object.slice(prefix.length) : undefined);
     });
-    // A row does not name the object that it was copied from, so any object of that bucket counts.
+    // A copied object records only its source bucket, so access to any object of that bucket counts.
     const conditions = ['if that bucket still has the source of this copy'];
     for (const { under, servedBy } of earlier)
       if (servedBy && under?.key.nameInFacts === nameInFacts)
@@ -251,7 +257,7 @@ export class Callers {
     return [...(isDeclared ? [] : [externalParty(party)]), { fact: 'keeper', party, secret }];
   }
 
-  /** Returns facts that make an origin at best "not known". */
+  /** Returns facts that limit the answer for an origin to "Not known" at best. */
   doubtFacts(origin: string, doubt: Doubt): readonly Fact[] {
     return withBasis(recorded('journal'), ...this.#unproven(origin, doubt));
   }
@@ -294,7 +300,7 @@ export class Callers {
 
   /**
    * Adds the caller that the question names as a party. In a tenant's report, it also adds a doubt if another
-   * account has access, because that account may have passed it on.
+   * account has access, because that account may have passed its access on.
    */
   questionFacts(question: Question, facts: readonly Fact[]): readonly Fact[] {
     const party = this.askedParty(question);

@@ -1,8 +1,8 @@
 /**
  * Builds the "gates" for the custody report's search of who can access a resource (reach.ts). A gate is a
- * key, bucket, disk, user or role as the authorizer sees it: its ARN, policy and grants. It also lists the
- * "attempts": the API calls that would read the data, assume the identity, or change the permissions. A
- * caller passes a gate if one of those calls is allowed.
+ * key, bucket, disk (a volume or snapshot), user or role as the authorizer sees it: its ARN, policy and
+ * grants. It also lists the "attempts": the API calls that would read the data, assume the identity, or
+ * change the permissions. A caller passes a gate if one of those calls is allowed.
  */
 
 import type { KeyUsageType } from '../../../../base/aws/shapes/kms.ts';
@@ -44,6 +44,7 @@ export interface Gate {
   readonly grants?: ReadonlyMap<string, readonly GrantRecord[]>;
   /** The ARNs of the users and roles that have a volume's connection key, which no policy can revoke. */
   readonly holders?: readonly string[];
+  /** The condition keys whose values the resource itself determines. */
   readonly keys?: FixedKeys;
   /** Whether only callers in the resource's own account can pass, regardless of the policy. */
   readonly isPrivate?: boolean;
@@ -72,7 +73,7 @@ const usages: Readonly<Record<string, KeyUsageType>> = {
   'kms:Decapsulate': 'ENCAPSULATE_DECAPSULATE',
 };
 
-/** Returns the gate of a KMS key. If `action` is given, it is checked instead of the actions that read. */
+/** Returns the gate of a KMS key. If `action` is given, only that action counts as reading the data. */
 export async function keyGate(rows: Rows, key: KeyRecord, action?: string): Promise<Gate> {
   const resource = arnOf(key);
   const reads = actionsWith('reads', 'kms:').filter((each) => (usages[each] ?? key.usage) === key.usage);
@@ -141,7 +142,7 @@ export async function bucketGate(
   };
 }
 
-/** Actions that are authorised against a volume or snapshot, but give no access to that kind. */
+/** Actions that are authorised against a volume or snapshot, but give no access to that disk's content. */
 const harmlessOn: Readonly<Record<Disk['kind'], readonly string[]>> = {
   volume: [
     'ec2:CreateVolume',
@@ -204,8 +205,8 @@ export function entityGate(entity: User | Role): Gate {
 }
 
 /**
- * The actions that take over an account. Any action that yields a principal's credentials counts as one,
- * unless `entityGate` or steps.ts models it precisely.
+ * The actions that take over an account. Any action that yields a principal's credentials counts as a
+ * takeover, unless `entityGate` or steps.ts models it precisely.
  */
 export const takeovers: readonly Attempt[] = indirectAttempts(
   [...actionsWith('account'), ...actionsWith('becomes')]

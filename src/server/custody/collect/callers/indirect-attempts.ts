@@ -1,7 +1,7 @@
 /**
  * Describes when an action that changes permissions gives its caller access, for the custody report's search
- * of who can read a resource. `kms:PutKeyPolicy` always does, whereas `kms:CreateAlias` does only if a policy
- * has a condition on aliases. An "attempt" is an API call that the search tries.
+ * of who can read a resource. `kms:PutKeyPolicy` always gives access, whereas `kms:CreateAlias` gives access
+ * only if a policy has a condition on aliases. An "attempt" is an API call that the search tries.
  */
 
 import { rootArn } from '../../../../base/ids.ts';
@@ -20,7 +20,10 @@ const TAGS: Limits = {
 const REPLICA: Limits = { condition: 'if it can create a replica key' };
 const PUBLIC_POLICY: Limits = { condition: 'if a public bucket policy then applies' };
 
-/** These actions give access without a further condition. A path names the first one that is allowed. */
+/**
+ * These actions give access without a further condition. The report shows the first of these that the caller
+ * may perform.
+ */
 const SUFFICIENT: readonly string[] = [
   'kms:PutKeyPolicy',
   'kms:CreateGrant',
@@ -33,7 +36,10 @@ const SUFFICIENT: readonly string[] = [
   'lockholm:PutRootRecipient',
 ];
 
-/** An action that is in neither list still counts, because the search must never understate access. */
+/**
+ * An action that is in neither `SUFFICIENT` nor `LIMITS` still counts, because the search must never
+ * understate access.
+ */
 const NOT_MODELLED: Limits = { condition: 'if that change leads to more permissions' };
 
 const LIMITS: Readonly<Record<string, Limits>> = {

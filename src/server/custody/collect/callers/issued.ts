@@ -1,7 +1,8 @@
 /**
  * Traces sessions and access keys back to the callers that created them, so that a read by a role also counts
- * for each caller that had assumed the role. The input is "deliveries" from the audit log: records that a
- * caller (`holder`) received the credentials of a principal (`of`) for a period.
+ * for each caller that had assumed the role. The custody report uses this to find past readers. The input is
+ * "deliveries" from the audit log: records that a caller (`holder`) received the credentials of a principal
+ * (`of`) for a period.
  */
 import { type Delivery, federatedHolder, UNKNOWN_HOLDER } from '../../../platform/audit/views/deliveries.ts';
 
@@ -25,14 +26,14 @@ export class Issued {
   }
 
   /**
-   * Returns the delivery's holder, every caller that had this holder's credentials at the time, and so on up
-   * the chain.
+   * Returns the delivery's holder, every caller that had this holder's credentials at the time, and so on,
+   * recursively.
    */
   holdersOf(delivery: Delivery): ReadonlySet<string> {
     return new Set(Array.from(this.#chainOf(delivery), ({ holder }) => holder));
   }
 
-  /** Returns when the first of those holders got its credentials, in ms since the epoch. */
+  /** Returns when the earliest of the holders from `holdersOf` got its credentials, in ms since the epoch. */
   beginningOf(delivery: Delivery): number {
     return this.#chainOf(delivery)
       .values()
@@ -43,7 +44,7 @@ export class Issued {
     const chain = new Set([delivery]);
     for (const { holder, first, last, accessKeyId } of chain) {
       const lastCall = accessKeyId === undefined ? last : first;
-      // Earlier versions recorded a federated user's session as one of the account's root.
+      // Earlier versions recorded a federated user's session as a session of the account's root user.
       const account = originOf(holder);
       const names = holder === federatedHolder(account) ? [holder, `${account}/${account}`] : [holder];
       for (const earlier of names.flatMap((name) => this.#byPrincipal.get(name) ?? []))
@@ -53,5 +54,5 @@ export class Issued {
   }
 }
 
-/** Returns the account of a user or role. Other holders stand for themselves. */
+/** Returns the account ID if the holder is a user or role (`ACCOUNT/ID`), and otherwise the holder itself. */
 export const originOf = (holder: string): string => /^([0-9]{12})\//.exec(holder)?.[1] ?? holder;

@@ -3,12 +3,14 @@
  * report (docs/internals/decisions/issuer-files.md). An "origin" is a starting point of the search for access
  * in reach.ts, such as `issuer HOST`.
  *
- * The server cannot see where a file came from. Its supplier may have added a key of their own, and can then
- * sign any token. So the supplier counts as the issuer, in addition to the company that runs the issuer.
+ * The server cannot verify where a file of signing keys came from. Its supplier may have added a key of their
+ * own, and can then sign any token. So the supplier counts as the issuer, in addition to the company that
+ * runs the issuer.
  *
- * A former supplier can no longer sign tokens, but may hold any session that was issued in its time. It gets
- * an origin of its own, which holds those sessions and cannot obtain new ones, like an issuer whose OIDC
- * provider was deleted. The same applies to a company that was once declared to run an issuer.
+ * A former supplier can no longer sign tokens, but may hold any session that was issued in its time. The
+ * former supplier gets an origin of its own, which holds those sessions and cannot obtain new ones, like an
+ * issuer whose OIDC provider was deleted. The same applies to a company that was once declared to run an
+ * issuer.
  */
 
 import { issuerParty } from '../../../../custody/names.ts';
@@ -34,7 +36,7 @@ interface Supply {
 
 /** A period in which a party could sign the tokens of an issuer, but no longer can. */
 interface FormerSigner extends Pick<Supply, 'party' | 'from' | 'until'> {
-  /** The issuer's own origin, and the one that holds the party's sessions. */
+  /** `issuer` is the issuer's own origin, and `origin` is the origin that holds the party's sessions. */
   readonly issuer: string;
   readonly origin: string;
   /** Set if the party could sign only for this account. */
@@ -73,8 +75,9 @@ export class Issuers {
 
   /**
    * Returns the origin of the tokens that an account accepts under an issuer's name. If the name means
-   * different clusters in different accounts, it is `issuer NAME for ACCOUNT`, so that neither the access nor
-   * the declared jurisdiction of one cluster counts for another. A removed file's cluster stays separate too.
+   * different Kubernetes clusters in different accounts, the origin is `issuer NAME for ACCOUNT`, so that
+   * neither the access nor the declared jurisdiction of one cluster counts for another. A cluster stays
+   * separate even after its file is removed.
    */
   originIn(name: string, account: string): string {
     const files = this.#files.filter((file) => file.name === name);
@@ -166,7 +169,10 @@ const formerRunners = (history: readonly DeclaredSince[], present: People): read
       })),
   );
 
-/** Returns the periods in which each party supplied a file, according to the declarations of that time. */
+/**
+ * Returns the periods in which each party supplied a file, according to the operator's declarations
+ * (statements about people and machines) of that time.
+ */
 const suppliesIn = (history: readonly DeclaredSince[]): readonly Supply[] =>
   history.flatMap(({ from, facts, issuers = [] }, index) => {
     const until = history[index + 1]?.from ?? Infinity;

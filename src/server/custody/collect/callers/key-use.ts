@@ -1,9 +1,9 @@
 /**
- * Custody facts about who can use a key through the API: each account in which the key policy or a grant
- * allows some user or role.
+ * Produces the facts (inputs of the custody rules) about who can use a key through the API. That is each
+ * account in which the key policy or a grant allows some user or role.
  *
  * All credentials of an account are modelled as one secret, because its administrators can act as any of its
- * principals. A key that is disabled or pending deletion counts as usable, because such a credential can
+ * principals. A key that is disabled or pending deletion counts as usable, because an administrator can
  * re-enable it.
  */
 
@@ -26,6 +26,7 @@ export interface AccountsWithAccess {
   readonly paths: readonly AccessPath[];
 }
 
+/** The default if policies were not evaluated: every credential of the key's own account has access. */
 export const EVERY_CREDENTIAL: AccountsWithAccess = { own: true, others: [], paths: [] };
 
 /** Returns the key's state as the API reports it, or `Destroyed`. */
@@ -40,7 +41,7 @@ export function keyStateNow(key: KeyHistory, now: number, holdings: readonly Clu
   return whole ? record.state : 'PendingImport';
 }
 
-/** Describes a cluster's state, and how many of its HSMs are unlocked. */
+/** Describes an HSM cluster's state, and how many of its HSMs are unlocked. */
 export function clusterState({ state, hsms }: ClusterRecord, { facts }: Facts): string {
   const processes = hsms.map(({ id }) => hsmName(id));
   const members = factsOfKind(facts, 'proc').filter(({ process }) => processes.includes(process));
@@ -55,6 +56,7 @@ export function clusterState({ state, hsms }: ClusterRecord, { facts }: Facts): 
  */
 export function isUsable(key: KeyHistory, now: number, inHsms: boolean): boolean {
   const { record } = key;
+  // A simulated key has no database record.
   if (key.isSupposed) return inHsms || key.materials.some(isPresent);
   if (key.name === undefined)
     return key.materials.some((each) => each.backend === 'volume' || isPresent(each));
@@ -67,7 +69,7 @@ export function isUsable(key: KeyHistory, now: number, inHsms: boolean): boolean
 
 /**
  * Returns the facts about which credentials the API process accepts for a key. An account without access keys
- * counts too, because staff can create one (`lockholm account create-access-key`).
+ * counts too, because staff can create an access key (`lockholm account create-access-key`).
  */
 export function useFacts(
   { host }: Machine,
@@ -89,6 +91,7 @@ export function useFacts(
       enforced(`the API process, for users and roles that the key's policy or a grant allows${after}`, host),
       ...[...(own ? [key.account] : []), ...others].map((account) => accepts(credentialName(account))),
     ),
+    // If no principal of the account can manage the key, staff can still reset its policy with the CLI.
     ...(own
       ? []
       : withBasis(

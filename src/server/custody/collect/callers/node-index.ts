@@ -39,8 +39,8 @@ export class NodeIndex {
 
   /**
    * Returns the nodes that might pass the gate. A user or role is omitted if no Allow can apply to it,
-   * whether in the gate's policy, in a grant or in its own policies. Those whose unique ids are in `also` are
-   * always kept.
+   * whether in the gate's policy, in a grant or in its own policies. Users and roles whose unique IDs are in
+   * `also` are always kept.
    */
   async candidates(
     gate: Gate,

@@ -1,7 +1,7 @@
 /**
  * Notes in the custody report about past reads of a key or bucket, according to the audit log. They cover
- * reads through presigned URLs, and reads that the search for access (reach.ts) says are impossible. The
- * latter would reveal a bug in that search.
+ * reads through presigned URLs, and reads for which the analysis of the policies (reach.ts) finds no
+ * permission. Such a read would reveal a bug in that analysis.
  */
 
 import { toIsoTime } from '../../../../custody/basis.ts';
@@ -17,16 +17,21 @@ export interface ReadResource {
   readonly account: string;
   /** Milliseconds since the epoch. */
   readonly created: number;
+  /** Loads the resource's policy and grants. */
   readonly loadGate: () => Promise<Gate>;
 }
 
-/** Returns paragraphs for display. `reach` MUST have been opened before the resource's row was read. */
+/**
+ * Returns paragraphs for display. `reach` is the graph of IAM principals, and MUST have been loaded before
+ * the resource's database row was read.
+ */
 export async function pastReadNotes(
   sources: Sources,
   reach: Reach,
   resource: ReadResource,
 ): Promise<readonly string[]> {
   const { arn, created } = resource;
+  // The audit log's summary of reads, by caller.
   const deliveries = await sources.deliveries(arn);
   const presigned = deliveries.reduce((last, { lastPresigned = 0 }) => Math.max(last, lastPresigned), 0);
   const notes = (await findDeniedReaders(sources, reach, resource, deliveries)).map(

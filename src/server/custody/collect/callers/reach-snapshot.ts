@@ -1,6 +1,6 @@
 /**
- * Reads the accounts, users, roles and token issuers, and the credentials that they hold. reach.ts builds its
- * graph of who can act as whom from this snapshot.
+ * Reads the accounts, users, roles and OIDC issuers, and the credentials that they hold. From this data,
+ * reach.ts builds the custody report's graph of who can act as whom.
  */
 import type { AccountId } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
@@ -25,14 +25,16 @@ import { type IssuerSources, Issuers } from './issuers.ts';
 export type GraphSources = IssuerSources &
   Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince'>;
 
-/** The rows and audit log entries from which the graph is built. */
+/** The database rows and audit log entries from which the graph is built. */
 export interface Snapshot {
   readonly openedAt: number;
+  /** The account of the tenant who asks, or undefined for the operator. */
   readonly viewer: AccountId | undefined;
   readonly accounts: readonly AccountId[];
   readonly entities: ReadonlyMap<string, User | Role>;
   readonly providers: readonly OidcProvider[];
   readonly issuers: Issuers;
+  /** The audit log's record of who received which credentials. */
   readonly issued: Issued;
   /**
    * The credentials that are still valid. The outer key is the ID of the principal that they authenticate as,
@@ -62,10 +64,11 @@ export async function readSnapshot(sources: GraphSources): Promise<Snapshot> {
   const idOf = (holder: string): string => holder.replace(/^[0-9]{12}\//, '');
   for (const delivery of issued.all) {
     const { accessKeyId, last, sessionKeyCreated = Infinity } = delivery;
+    // A session is invalid once the key that signed it has been retired.
     if (sessionKeyCreated < oldestSessionKey) continue;
     const key = accessKeyId === undefined ? undefined : await rows.get(accessKeyTable, accessKeyId);
     if (last <= now() || (accessKeyId !== undefined && key === undefined)) continue;
-    // A federated user's session counts as one of the user that created it.
+    // A federated user's session counts as a session of the user that created it.
     const isFederated = delivery.of === federatedHolder(originOf(delivery.of));
     const of = key?.value.user ?? (isFederated ? delivery.holder : delivery.of);
     await yieldIfDue();

@@ -5,16 +5,17 @@
  * an access key for a user, and decrypt as that user. It may also hold a session from a permission that has
  * since been removed.
  *
- * So this file searches a graph. Its nodes are the anonymous caller (`anybody`), and each token issuer,
+ * So this file searches a graph. Its nodes are the anonymous caller (`anybody`), and each OIDC issuer,
  * account, user and role. The node of an account stands for all its present and future principals. An edge
  * ("step") means that one node can act as another, or access the resource. steps.ts finds the edges by
  * evaluating the target's "gate": its policies, and the calls that would give access (gates.ts). A path is
  * certain if it depends on no condition and on no change of permissions. Otherwise it is only possible.
  *
- * `originsOf` searches forwards from each origin, which is a node that can act without another's credentials.
- * The nodes that an origin can become are cached for all resources. `whoCan` searches backwards from one
- * resource. If an account has too many roles to search, the remaining steps count as possible, or a tenant's
- * question is refused. They never count as impossible.
+ * `originsOf` searches forwards from each origin, which is a node that has credentials of its own: an
+ * account, an issuer or the anonymous caller. The nodes that an origin can act as are computed once, and
+ * reused for all resources. `whoCan` searches backwards from one resource. If an account has too many roles
+ * to search, the remaining steps count as possible, or a tenant's question is refused. They never count as
+ * impossible.
  */
 
 import { type AccountId, parseAccountId, rootArn } from '../../../../base/ids.ts';
@@ -42,7 +43,9 @@ import { type PrincipalNode, Steps } from './steps.ts';
 export type Path = readonly AccessStep[];
 export const isCertain = (path: Path): boolean => path.every((step) => step.isCertain);
 
-/** A certain path is better than a possible one. Among equally certain paths, the shorter is better. */
+/**
+ * A certain path is better than a merely possible path. Among equally certain paths, the shorter is better.
+ */
 const isBetter = (path: Path, than: Path | undefined): boolean =>
   than === undefined || (isCertain(path) === isCertain(than) ? path.length < than.length : isCertain(path));
 
@@ -76,7 +79,7 @@ export class Reach {
   /** The nodes that act without another's credentials: anonymous callers, issuers and accounts. */
   readonly #origins: PrincipalNode[] = [];
   readonly #accounts = new Map<string | undefined, PrincipalNode>();
-  /** The nodes that another can become, each with the gate that leads to it. */
+  /** The nodes that another node can act as, each with the gate that leads to it. */
   readonly #gates = new Map<PrincipalNode, Gate>();
   readonly #closures = new Map<PrincipalNode, Promise<Closure>>();
   readonly #narrowed = new WeakMap<Gate, Promise<Gate>>();
@@ -88,7 +91,8 @@ export class Reach {
 
   private constructor(snapshot: Snapshot, cuts: RemovedPermits, maxSteps: number) {
     this.#maxSteps = maxSteps;
-    // A tenant's search has no budget, because `#reserve` refuses its question if it grows too large.
+    // The search for a tenant (`viewer`) has no step budget, because `#reserve` refuses its question if it
+    // grows too large.
     this.#budget = new SearchBudget(snapshot.viewer === undefined ? maxSteps : Infinity);
     this.#snapshot = snapshot;
     this.#cuts = cuts;
@@ -146,7 +150,7 @@ export class Reach {
     return cuts.length === 0 ? this : new Reach(this.#snapshot, cuts, this.#maxSteps);
   }
 
-  /** The time at which the graph began to read rows, in ms since the epoch. */
+  /** The time at which the graph began to read the database, in ms since the epoch. */
   get openedAt(): number {
     return this.#snapshot.openedAt;
   }
@@ -218,8 +222,8 @@ export class Reach {
   }
 
   /**
-   * Returns the nodes that an origin can act as. The result is the same for all subjects. If the origin is an
-   * account, its own users and roles are omitted, because it already stands for them.
+   * Returns the nodes that an origin can act as. The result is the same for all resources. If the origin is
+   * an account, its own users and roles are omitted, because it already stands for them.
    */
   async #closure(origin: PrincipalNode): Promise<Closure> {
     const paths = new Map<PrincipalNode, Path>([[origin, []]]);
@@ -280,8 +284,8 @@ export class Reach {
   /**
    * Returns the gate without the attempts that only change condition keys on which no principal's access
    * depends, such as setting a tag that no policy tests. All principals count, because one could set a tag
-   * for another. A principal that could add such a condition to a policy has a path of its own. This loads
-   * all policies, so it runs only when needed.
+   * for another principal. A principal that could add such a condition to a policy has a path of its own.
+   * This loads all policies, so it runs only when needed.
    */
   async #narrow(gate: Gate): Promise<Gate> {
     const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
@@ -300,7 +304,10 @@ export class Reach {
     };
   }
 
-  /** Returns a step if `from` holds valid credentials of `to`. They outlive the permission to obtain them. */
+  /**
+   * Returns a step if `from` holds valid credentials of `to`. Credentials outlive the permission to obtain
+   * them.
+   */
   #heldStep(from: PrincipalNode, to: PrincipalNode): AccessStep | undefined {
     const permit = this.#snapshot.held
       .get(to.id)
@@ -375,7 +382,7 @@ export class Reach {
 const MAX_MENTIONED = 8;
 /**
  * Limits the accounts that one owner's gates add, because each costs a search of all roles. In a tenant's
- * view, HIDDEN_ACCOUNT stands for the rest.
+ * view, the placeholder HIDDEN_ACCOUNT stands for the remaining accounts.
  */
 const MAX_MENTIONED_BY_OWNER = 64;
 

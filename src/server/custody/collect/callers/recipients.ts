@@ -1,6 +1,6 @@
 /**
  * Finds who may have received the plaintext or data keys of a subject (a key, bucket, object or volume) in
- * the past, according to the audit log. Each such "origin" (an account, a token issuer or an anonymous
+ * the past, according to the audit log. Each such "origin" (an account, an OIDC issuer or an anonymous
  * caller) gets a "doubt", which limits its custody answer to "Not known" at best. A read exposes only what
  * existed at the time, so it does not count for objects that were written later.
  */
@@ -31,7 +31,8 @@ export interface RecipientParts {
 const LATER_OBJECTS = 'Ask about an object that was written after that read, or delete the older ones.';
 
 /**
- * Returns the origins that may have received the subject's plaintext or data keys. `others` have access now.
+ * Returns the origins that may have received the subject's plaintext or data keys. `others` are the origins,
+ * besides the owner, that have access now.
  */
 export async function findRecipients(
   parts: RecipientParts,
@@ -40,15 +41,18 @@ export async function findRecipients(
 ): Promise<readonly (Doubt & { readonly origin: string })[]> {
   const { sources, reach } = parts;
   const { bucketKeys = [], caller, disk } = question;
+  // A pool is a set of volumes and snapshots that share blocks. `earlier` has the pools that the disk was
+  // copied from.
   const pools = disk ? [disk, ...disk.earlier] : [];
   const formerOwners = pools.flatMap(({ account }) => (account === disk?.account ? [] : account));
   const unknownUntil = lastGap(parts, new Set([...keys.map(({ account }) => account), ...others]));
-  // When S3 or EBS decrypts, the read is recorded both for the key and for the bucket or block pool. A bucket
-  // or disk uses only its own record, because the key's record also covers other resources.
+  // When S3 or EBS decrypts, the read is recorded both for the key and for the bucket or block pool. For a
+  // bucket or disk, only its own record counts, because the key's record also covers other resources.
   const hasOwnRecord = bucketKeys.length > 0 || disk !== undefined;
   const origins = new Set<string>();
   for (const { topic, since: created } of places) {
     if (created <= unknownUntil) origins.add(UNKNOWN_HOLDER);
+    // Each delivery summarizes one caller's reads and data key requests, from the audit log.
     for (const whole of await sources.deliveries(topic)) {
       // A new data key decrypts nothing that is already stored. So for stored data, only reads count.
       const onlyReads = 'object' in question.subject && whole.holder !== UNKNOWN_HOLDER;
@@ -142,7 +146,8 @@ function lastGap(parts: RecipientParts, accounts: ReadonlySet<string>): number {
   const gap = reach.issued.unknownUntil;
   // An access key that was issued during a gap in the log is still valid, so the gap has not ended.
   if (credentials.some(({ account, created }) => created <= gap && accounts.has(account))) return Infinity;
-  // A rollback loses the later log entries, but also invalidates the credentials that they recorded.
+  // A rollback of the database (listed as a backup of the kind `unknown`) loses the later log entries, but
+  // also invalidates the credentials that they recorded.
   const rollbacks = backups.flatMap(({ kind, completed = Infinity }) =>
     kind === 'unknown' ? completed : [],
   );

@@ -1,6 +1,7 @@
 /**
- * Limits the work that the search for access (reach.ts) spends on each account's users and roles. Each
- * account has its own budget, so that a tenant with many roles cannot degrade the results for other tenants.
+ * Limits the work that the custody report's search of the graph of IAM principals (reach.ts) spends on each
+ * account's users and roles. Each account has its own budget, so that a tenant with many roles cannot degrade
+ * the results for other tenants.
  */
 import type { AccessStep } from './access-path.ts';
 import type { PrincipalNode } from './steps.ts';
@@ -17,7 +18,10 @@ export class SearchBudget {
     this.#limit = limit;
   }
 
-  /** Charges the account of a user or role. Other nodes are free, because their number is limited. */
+  /**
+   * Charges the account of a user or role. Accounts and issuers are not charged, because their number is
+   * limited.
+   */
   spend({ kind, account }: PrincipalNode, steps: number): void {
     if (kind === 'entity') this.#spent.set(account, (this.#spent.get(account) ?? 0) + steps);
   }
@@ -27,7 +31,7 @@ export class SearchBudget {
   }
 }
 
-/** Returns a step that counts as possible because it was not examined. */
+/** Returns an edge that assumes that `from` may act as `to`. It is used once the budget is spent. */
 export const unexaminedStep = (from: PrincipalNode, to: PrincipalNode): AccessStep => ({
   from: from.name,
   to: to.name,

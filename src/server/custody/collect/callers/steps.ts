@@ -1,7 +1,8 @@
 /**
- * Computes the edges ("steps") of the graph of principals in reach.ts. A node stands for a set of callers. A
- * "gate" is a resource or identity, with its policies and the API calls ("attempts") that would give access
- * to it. There is a step if the policy evaluator may allow one of those calls for some caller in the set.
+ * Computes the edges ("steps") of the graph of IAM principals that the custody report searches (reach.ts). A
+ * node stands for a set of callers. A "gate" is a resource or identity, with its policies and the API calls
+ * ("attempts") that would give access to it. There is a step if the policy evaluator may allow one of those
+ * calls for some caller in the set.
  */
 import type { AccountId } from '../../../../base/ids.ts';
 import { bounds, type CallerSet, type FixedKeys, OPEN } from '../../../../policy/bounds.ts';
@@ -16,15 +17,15 @@ import { ASSUME_WITH_TOKEN, FEDERATE, type Gate } from './gates.ts';
 
 export interface PrincipalNode {
   /**
-   * `stranger` is any member of the public who signs up with an issuer. Unlike the `issuer` itself, a
-   * stranger cannot choose the claims that identify a customer.
+   * `entity` is a user or role. `stranger` is any member of the public who signs up with an issuer. Unlike
+   * the `issuer` itself, a stranger cannot choose the claims that identify a customer.
    */
   readonly kind: 'anonymous' | 'stranger' | 'issuer' | 'account' | 'entity';
   /** An account id, the unique id of a user or role, `issuer HOST`, `anybody`, or `*` for any account. */
   readonly id: string;
-  /** As in `AccessStep.from`. */
+  /** The display name: an ARN, `issuer HOST`, `anybody` or `any account`. */
   readonly name: string;
-  /** For the bearer of a token, the account that has registered the issuer. */
+  /** For the bearer of an OIDC token, the account that has registered the issuer. */
   readonly account: AccountId | undefined;
   readonly callers: CallerSet;
   /** The policies of a user or role. They MUST be loaded before steps from this node are computed. */
@@ -73,7 +74,10 @@ export class Steps {
     return namesAll || names.some((name) => principal.names.includes(name) || mayBeNamed(name));
   }
 
-  /** Returns a certain step if there is one, else one without conditions, else the first with conditions. */
+  /**
+   * Returns the best step from the node through the gate. A direct call without conditions (a "certain" step)
+   * is best, then a change of permissions without conditions, and then the first step with conditions.
+   */
   find(node: PrincipalNode, gate: Gate): AccessStep | undefined {
     return this.#findAs(node, gate) ?? this.#findFederated(node, gate);
   }

@@ -17,7 +17,10 @@ import type { AccessStep, RemovedPermits } from './access-path.ts';
 import type { Gate } from './gates.ts';
 import { Steps } from './steps.ts';
 
-/** Matches the `xks:` condition keys. The caller chooses their values, so they do not restrict it. */
+/**
+ * Matches the `xks:` condition keys. The caller chooses their values, so conditions on these keys do not
+ * restrict the caller.
+ */
 const CLAIM = /\bxks:[a-z]/i;
 
 /** The XKS proxies of all visible accounts, read once for a page of the report. */
@@ -45,8 +48,9 @@ export class XksProxies {
   }
 
   /**
-   * Returns a step for each proxy that can decrypt with the key now, with certain steps first. A disabled key
-   * has none, because a provider cannot enable it.
+   * Returns a description of the access (a "step") of each proxy that can decrypt with the key now, with
+   * unconditional access first. The permissions in `cuts` are treated as removed. The list is empty for a
+   * disabled key, because a provider cannot enable the key.
    */
   steps(key: KeyRecord, cuts: RemovedPermits): readonly AccessStep[] {
     if (key.state !== 'Enabled') return [];
@@ -74,8 +78,8 @@ export class XksProxies {
   }
 
   /**
-   * Returns the uses of a key through proxies. `creators` are the callers that received a credential of those
-   * proxies, or of the proxies that expose the key now.
+   * Returns the uses of a key through proxies, from the audit log. `creators` are the callers that received a
+   * credential of those proxies, or of the proxies that expose the key now.
    */
   async history(
     { deliveries }: Sources,

@@ -1,7 +1,8 @@
 /**
- * Custody facts about the server's backups: where each is, who can read it, and which secrets it contains. In
- * the facts, a backup is a "place". Equivalent backups form one place, so a year of daily backups yields only
- * a few places, with the same answers.
+ * Describes the server's backups for the custody report: where each is, who can read it, and which secrets it
+ * contains. The result is a list of facts, the input of the report's rules, in which a backup is a storage
+ * "place". Equivalent backups form one place, so a year of daily backups yields only a few places, with the
+ * same answers.
  */
 
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -28,7 +29,8 @@ export interface BackupGroup {
 }
 
 /**
- * Groups the existing backups by content and location. A backup that a declaration names gets its own group.
+ * Groups the existing backups by content and location. A backup that the operator has named in a declaration
+ * gets its own group.
  */
 export function groupBackups(
   backups: readonly KnownBackup[],
@@ -52,7 +54,7 @@ export function groupBackups(
     if (first.kind === 'database') return [{ place: DATABASE, backups: alike, secrets: heldBy(first) }];
     const isDeclared = declared.has(backupName(first.id));
     // Leave the backup's id out of the name. Keys of different ages are in different backups, but should get
-    // equal facts.
+    // equal facts, so that they can share one evaluation.
     const place = isDeclared ? backupName(first.id) : `${placeNames[first.where]} (${index + 1})`;
     return [{ place, backups: alike, secrets: heldBy(first) }];
   });
@@ -86,7 +88,8 @@ function placeFacts(
 ): readonly Fact[] {
   if (first === undefined) return [];
   const here = first.where === 'moved' || first.where === 'bucket' ? {} : { host: machine.host };
-  // A declared location replaces the original one only if the backup was moved. Otherwise both count.
+  // A declared location replaces the original location only if the backup was moved. Otherwise both locations
+  // count.
   const isElsewhere = first.where === 'moved' && people.each('place').some((known) => known.place === place);
   const reader = (party: string): FactWithoutBasis => ({ fact: 'reader', party, place });
   return [

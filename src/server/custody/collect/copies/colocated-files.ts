@@ -1,7 +1,7 @@
 /**
- * Custody facts for files that are stored together. A party that can read a backup's disk, the data folder or
- * a bucket also gets everything else that is there, such as a copy of the seal.
- * server/operator/custody/colocated-files.ts detects what each such place contains.
+ * Adds facts (inputs of the custody report's rules) for files that are stored together. A person or company
+ * that can read a backup's disk, the data folder or a bucket also gets everything else that is there, such as
+ * a copy of the seal. server/operator/custody/colocated-files.ts detects what each such place contains.
  */
 
 import { assumed, isAssumed, withBasis } from '../../../../custody/basis.ts';
@@ -12,7 +12,7 @@ import type { People } from '../parties/people.ts';
 import type { FilesTogether, Machine } from '../sources.ts';
 import type { BackupGroup } from './backups.ts';
 
-/** Stands for the stores of all HSMs on the server's machine. */
+/** Stands for the files of all HSMs on the server's machine. */
 export const HSM_FILES = 'hsm-files';
 
 const TOGETHER = 'files in one folder, on one disk or at one provider are taken together';
@@ -36,8 +36,8 @@ export function filesTogetherFacts(context: Context, facts: readonly Fact[]): re
   const placesOf = placeFinder(context, facts);
   const readers = Map.groupBy(factsOfKind(facts, 'reader'), ({ place }) => place);
   const readersOf = (place: string) => (readers.get(place) ?? []).map(({ party }) => party);
-  // The seal is added as a secret, and not through the place of its file, because its copies have different
-  // slots.
+  // A copy of the seal is recorded as a secret in this place, instead of as access to the seal's own file,
+  // because an old copy may have other ways to unseal than the current file.
   const isNewSeal = (place: string) =>
     !hasEnginesElsewhere(machine, people) &&
     !factsOfKind(facts, 'stored').some((fact) => fact.secret === SEAL && fact.place === place);
@@ -50,7 +50,7 @@ export function filesTogetherFacts(context: Context, facts: readonly Fact[]): re
         .map((party) => ({ fact: 'reader', party, place }) as const),
     );
   };
-  // Many backups can share one place.
+  // Merge the entries by place, because equivalent backups are represented by one place.
   const byPlace = new Map<string, Set<string>>();
   for (const { place, has } of filesTogether)
     for (const outer of placesOf(place).slice(0, 1))

@@ -1,6 +1,6 @@
 /**
- * Custody facts about the providers of external object storage that have held the content of S3 objects. The
- * content is encrypted, and no key is stored with it.
+ * Describes the providers of external object storage that have held the content of S3 objects, as facts
+ * (inputs) for the custody report's rules. The content is encrypted, and no key is stored with it.
  */
 
 import { assumed, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
@@ -20,7 +20,7 @@ export interface ContentProvider {
 
 const KIND = 'bucket-provider';
 
-/** Returns all providers, also those from which the content has since been moved. */
+/** Returns all providers, including those from which the content has since been moved. */
 export const listContentProviders = async (rows: Rows): Promise<readonly ContentProvider[]> =>
   Array.fromAsync(scanAll(rows, contentProviderTable, ''), ({ id, value }) => ({
     endpoint: id,
@@ -56,8 +56,8 @@ export function contentProviderFacts(
 }
 
 /**
- * Assumes that one provider has both the objects and the backups, unless both providers are declared.
- * Different addresses do not prove different companies.
+ * Assumes that one provider has both the objects and the backups, unless the operator has declared both
+ * providers. Different addresses do not prove different companies.
  */
 function sharedProviderFacts(people: People, backups: readonly BackupGroup[]): readonly Fact[] {
   if (people.isDeclared(KIND) && people.isDeclared('backup-provider')) return [];
@@ -70,7 +70,10 @@ function sharedProviderFacts(people: People, backups: readonly BackupGroup[]): r
   );
 }
 
-/** Returns a note on what each provider learns. A tenant is not shown the address of the operator's store. */
+/**
+ * Returns a note on what each provider learns. A tenant is not shown the address of the operator's object
+ * storage.
+ */
 export const contentProviderNotes = (
   providers: readonly ContentProvider[],
   isTenant: boolean,

@@ -1,8 +1,8 @@
 /**
  * Finds the other KMS keys on this server that have the same key material as a given key, because it was
  * replicated, imported twice, or exported from an HSM and imported. The custody report must count them,
- * because access to any copy of the material gives access to the data. A lineage ID identifies a material
- * across HSMs.
+ * because access to any copy of the material gives access to the data. A "lineage" ID is shared by all copies
+ * of one key material in HSMs. Results are returned as facts, the input of the report's rules.
  */
 import { type AccountId, parseAccountId, parseKeyId, parseRegion } from '../../../../base/ids.ts';
 import { assumed, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -25,8 +25,8 @@ import type { Sources } from '../sources.ts';
 /** One export of key material from an HSM. */
 export interface HsmExport extends Export {
   /**
-   * The KMS keys that imported it, as `<account>/<region>/<key id>/<material id>`. If empty, its holder is
-   * unknown.
+   * The KMS keys that imported it, as `<account>/<region>/<key id>/<material id>`. If the list is empty, the
+   * holder of the exported key is unknown.
    */
   readonly arrivedIn: readonly string[];
 }
@@ -122,10 +122,10 @@ async function placesOf(
 }
 
 /**
- * Checks the `sole` facts, which state that one party has the only external copy of a material. That party
- * may have imported its copy into another account too, and fingerprints cannot be compared across accounts.
- * Unless such an import is ruled out, the fact becomes an ordinary `keeper` fact, so the material has an
- * unknown holder again.
+ * Checks the `sole` facts, which state that one person or company has the only external copy of a material.
+ * That party may have imported its copy into another account too, and fingerprints cannot be compared across
+ * accounts. Unless such an import is ruled out, the fact is weakened to `keeper` ("has a copy"), so an
+ * unknown party may again have the material.
  */
 export async function withUntracedImports(
   { rows, viewer }: Sources,

@@ -1,8 +1,9 @@
 /**
- * Custody facts about the authorities that have received content under a legal order (rule 27 in
- * docs/internals/custody-model.md). If the order covered the evaluated object or bucket itself, the authority
- * has seen its plaintext. If it covered only a source of the content, or other data under the key, the
- * authority gets a "doubt", which limits its answer to "Not known" at best.
+ * Produces the custody report's facts (the input of its rules) about the authorities that have received
+ * content under a legal order (rule 27 in docs/internals/custody-model.md). If the order covered the
+ * evaluated object or bucket itself, the authority has seen its plaintext. If it covered only a source of the
+ * content, or other data under the key, the authority gets a "doubt", which limits its answer to "Not known"
+ * at best.
  */
 
 import { recorded, withBasis } from '../../../../custody/basis.ts';
@@ -23,6 +24,7 @@ import { bucketArn } from '../../../services/s3/index.ts';
 import { ORDER_SUFFIX } from '../parties/placeholders.ts';
 import type { RelatedPlace, RelatedPlaces } from './related.ts';
 
+/** Whether any disclosure under a legal order is on record. */
 export const hasNotices = async (rows: Rows): Promise<boolean> =>
   (await rows.scan(noticeTable, '', { limit: 1 })).length > 0;
 
@@ -35,7 +37,7 @@ export async function disclosureFacts(rows: Rows, related: RelatedPlaces) {
       ? 'has received content that is encrypted under this key, but not the key'
       : 'has received content of which this may be a copy';
   const facts: FactWithoutBasis[] = [];
-  // The name of a deleted bucket can pass to another account.
+  // Check the order's account too, because the name of a deleted bucket can pass to another account.
   for await (const order of ordersOn(rows, own))
     if (bucketKeys.every(({ account }) => account === order.account))
       facts.push(...authorityFacts(order), {
@@ -54,7 +56,7 @@ export async function disclosureFacts(rows: Rows, related: RelatedPlaces) {
 }
 
 /**
- * Returns doubts if an order covered `arn`, which once had a copy of the data. They apply in every
+ * Returns doubts if an order covered `arn`, which once had a copy of the data. The doubts apply in every
  * jurisdiction.
  */
 export async function disclosedCopyFacts(rows: Rows, arn: string): Promise<readonly Fact[]> {
@@ -95,7 +97,7 @@ const partyFact = (party: string) =>
 
 /**
  * Returns the facts that describe an order's authority. The order's jurisdiction is free text. If the text is
- * not a valid jurisdiction, the authority is subject to all of them.
+ * not a valid jurisdiction, the authority is subject to every jurisdiction.
  */
 function authorityFacts(order: Disclosed): readonly FactWithoutBasis[] {
   const party = partyOf(order);

@@ -38,7 +38,7 @@ import { keyNameOf, resolveMaterial } from './objects.ts';
 
 /**
  * Returns a pseudo-key that stands for unencrypted content, or for a data key in the volume host's memory, so
- * that the rules for keys apply to both.
+ * that the custody rules for keys apply to both.
  */
 function volumeKeyHistory(id: typeof UNENCRYPTED | typeof VOLUME_KEY, disk: Disk): KeyHistory {
   const begin = { time: disk.earlier.length > 0 ? 0 : disk.created, entry: '' };
@@ -113,7 +113,8 @@ export class Disks {
 
   /**
    * Returns the question with `relatives` added, and with each key under which a relative or a backup has the
-   * content.
+   * content. `disk.supposed` is set by a simulation: the disk was `replaced` by a copy under a new key, or
+   * its old backups have `expired`.
    */
   async widen(question: Question, backups: readonly KnownBackup[]): Promise<Question> {
     const { disk, subject } = question;
@@ -140,7 +141,7 @@ export class Disks {
       copies.map((each) => [`${each.dataKey?.keyArn} ${each.dataKey?.materialId}`, each]),
     );
     const found = await Array.fromAsync(distinct.values(), (each) => protectionOf(this.#rows, disk, each));
-    // If the first image of a pool was deleted, its data key is still no older than its KMS key.
+    // If the first disk of a pool was deleted, the pool's data key is still no older than its KMS key.
     const createdAt = ({ pool, dataKey }: Provenance) =>
       this.#firstOfPool.get(pool)?.created ??
       found.find(({ history }) => history?.nameInFacts === dataKey?.keyArn)?.history?.record?.created ??
@@ -171,7 +172,7 @@ export class Disks {
     };
   }
 
-  /** Whether a question is about a volume or snapshot, or about the key of one. */
+  /** Whether a question is about a volume or snapshot, or about the KMS key of such a disk. */
   concern({ disk, subject }: Question): boolean {
     return disk !== undefined || ('key' in subject && this.#keyArns.has(subject.key));
   }
@@ -191,6 +192,7 @@ export class Disks {
   }
 }
 
+/** Whether the volume host has the disk's data key in memory. */
 const hasOpenKey = ({ attachment, dataKey }: Disk): boolean =>
   dataKey !== undefined && holdsDataKey(VOLUME_KEY_LIFETIME, attachment !== undefined);
 
@@ -215,8 +217,8 @@ export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonl
   });
 
 /**
- * Returns facts about the volume host's memory, now and in the past, and about content that is stored without
- * encryption. `question` MUST be a result of `Disks.widen`.
+ * Returns facts (inputs of the custody rules) about the volume host's memory, now and in the past, and about
+ * content that is stored without encryption. `question` MUST be a result of `Disks.widen`.
  */
 export function diskFacts(
   { machine, accessPeriods, now }: MaterialContext & { readonly now: number },

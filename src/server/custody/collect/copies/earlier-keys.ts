@@ -22,7 +22,10 @@ export const backupsWith = (
 export const hasCopy = (earlier: EarlierMaterial, backups: readonly KnownBackup[]): boolean =>
   earlier.lastStored === undefined || backupsWith(earlier, backups).length > 0;
 
-/** Adds to a question each earlier material of which a copy may exist. */
+/**
+ * Adds the earlier key materials to a question (the description of the data being evaluated), if a copy of
+ * the data under them may still exist.
+ */
 export function withEarlierMaterials(question: Question, backups: readonly KnownBackup[]): Question {
   const { earlier = [], keys, materials = [] } = question;
   const counted = earlier.flatMap((each) => (hasCopy(each, backups) && each.under) || []);
@@ -37,9 +40,10 @@ export function withEarlierMaterials(question: Question, backups: readonly Known
 }
 
 /**
- * Returns facts about the parties that may have kept an object's data key. Rewrapping the object under
- * another KMS key does not change its data key, so every party that could read the old row counts. If the
- * earlier material is unknown, every party that can read a copy now counts too.
+ * Returns an `ever` fact (a record of past access) for each person or company that may have kept an object's
+ * data key. Rewrapping the object under another KMS key does not change its data key, so every party that
+ * could read the object's old database row counts. If the earlier material is unknown, every party that can
+ * read a copy now counts too.
  */
 export function objectKeyFacts(
   { earlier = [] }: Question,

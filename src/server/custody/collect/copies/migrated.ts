@@ -1,6 +1,6 @@
 /**
- * Custody facts about the systems from which a key or its data was migrated, such as AWS
- * (docs/internals/decisions/migration.md).
+ * Describes, as facts for the custody report's rules, the systems from which a key or its data was migrated,
+ * such as AWS (docs/internals/decisions/migration.md).
  *
  * Such a source has had the content itself, or the data keys of applications, so its answer is at best "Not
  * known". No key on this server can change that. These facts therefore stay in every simulation, including
@@ -35,7 +35,7 @@ function whatSourceHad({ subject }: Question, { time, isInherited }: SubjectExpo
 
 /**
  * Returns the facts that describe a source. AWS is subject to US law. Any other source is subject to every
- * jurisdiction, unless a party of its name is declared.
+ * jurisdiction, unless the operator has declared a jurisdiction under its name.
  */
 const describeSource = (source: string): readonly FactWithoutBasis[] =>
   source === AWS_SOURCE
@@ -47,8 +47,8 @@ const describeSource = (source: string): readonly FactWithoutBasis[] =>
 
 /**
  * Returns each source, with the clause that follows its name. A source is AWS or another Lockholm server.
- * Such a server passes on the earlier sources of an object, but not those of a key, so a placeholder source
- * is added for those.
+ * Such a server reports where an object came from before, but not where a key came from. So a key also gets a
+ * placeholder for any earlier source.
  */
 const sourcesOf = (question: Question) =>
   (question.exposures ?? []).flatMap((exposure) => {
@@ -59,7 +59,7 @@ const sourcesOf = (question: Question) =>
     return [own, { source: `any provider before ${source}`, because }];
   });
 
-/** Adds each source as a party that is at best "not known". */
+/** Adds each source to the facts, so that the answer about it is at best "Not known". */
 export function withMigrationSources(facts: readonly Fact[], question: Question): readonly Fact[] {
   const { subject } = question;
   const more = sourcesOf(question).flatMap(({ source, because }): readonly FactWithoutBasis[] => [
@@ -75,7 +75,10 @@ export function withMigrationSources(facts: readonly Fact[], question: Question)
   return more.length === 0 ? facts : withNewParties(facts, withBasis(recorded('store'), ...more));
 }
 
-/** Returns a note for each source. Without it, a worse answer for another reason would hide the source. */
+/**
+ * Returns a note for each source. The note keeps the migration visible even if the answer is already worse
+ * for another reason.
+ */
 export const migrationNotes = (question: Question): readonly string[] =>
   sourcesOf(question).map(
     ({ source, because }) =>

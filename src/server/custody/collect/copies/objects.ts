@@ -36,14 +36,17 @@ import {
 export interface Contents {
   readonly account: AccountId;
   readonly bucketKey: BucketKeyOf;
+  /** The key materials that protect the objects now. */
   readonly under: readonly ObjectsUnder[];
+  /** The key materials that protected the content before it was re-encrypted or copied. */
   readonly earlier: readonly EarlierMaterial[];
   readonly earlierBuckets: readonly EarlierBucket[];
+  /** The systems from which content was migrated. */
   readonly exposures: TalliedRows['exposures'];
   /**
    * When the oldest version was written, in milliseconds since the epoch. It is 0 if there is no version, or
-   * if one contains older, copied content. For a bucket, it can be the time of a version that has since been
-   * deleted.
+   * if a version contains older, copied content. For a bucket, it can be the time of a version that has since
+   * been deleted.
    */
   readonly written: number;
 }
@@ -115,7 +118,7 @@ async function resolveHistory(
     const bucket = key.bucket === '' ? undefined : await getBucket(rows, key.bucket);
     const servedBy = key.remains && last === undefined ? bucket : undefined;
     earlier.push({ under, lastStored: last, isRewrapped: key.isRewrapped, servedBy });
-    // If the bucket was created after the entry, it is another bucket with the same name.
+    // If the bucket was created after the copy was recorded, it is another bucket with the same name.
     const created = bucket && bucket.value.created <= key.time ? bucket.value.created : 0;
     if (key.remains || key.bucket !== '')
       earlierBuckets.push({ name: under && key.bucket, created, isVisible: bucket !== undefined });
@@ -159,14 +162,14 @@ async function findEarlier(
   const owner = parseAccountId(name);
   const stored = keyName ? await kmsKeyHistory(rows, keyName) : owner && (await s3RootHistory(rows, owner));
   const key = by === 'customer' ? customerKeyHistory(bucket, account) : stored;
-  // Only keys with a single material are recorded without its id.
+  // If no material ID was recorded, the key has only one material.
   const found = by === 's3-root' ? s3RootName(name, id) : id || key?.materials[0]?.id;
   return key && found ? { key, material: found } : undefined;
 }
 
 /**
- * Fills in the material id of a key in HSMs. KMS does not return it to callers, but such a key has only one
- * material.
+ * Fills in the material id of a key in HSMs. KMS does not return that ID to callers, but such a key has only
+ * one material.
  */
 export async function resolveMaterial(rows: Rows, under: ObjectsUnder): Promise<ObjectsUnder> {
   if (under.key === undefined || !under.material.startsWith('arn:')) return under;

@@ -1,9 +1,10 @@
 /**
- * Finds every key, bucket and pool of volume blocks that has, or has had, the key material or content of a
- * subject (the key, bucket, object or disk that the custody report evaluates).
+ * Finds every key, bucket and pool (a set of volumes and snapshots that share blocks) that has, or has had,
+ * the key material or content of a subject (the key, bucket, object or disk that the custody report
+ * evaluates).
  *
- * The code for past reads, disclosures, notes and copies all starts from this one result. If each kept its
- * own list, one of them could miss a replica, an earlier key or a source that the others count.
+ * The code for past reads, disclosures, notes and copies all starts from this one result. With separate
+ * lists, one part of the report could miss a replica, an earlier key or a source that the other parts count.
  */
 
 import { poolTopic } from '../../../platform/audit/views/deliveries.ts';
@@ -34,7 +35,10 @@ export interface RelatedPlace {
 }
 
 export interface RelatedPlaces {
-  /** The question, with the relatives of a volume or snapshot and their keys. */
+  /**
+   * The subject's description. For a volume or snapshot, it includes the disks that may share its content,
+   * and their keys.
+   */
   readonly question: Question;
   /** The keys that have material of the subject: `ownKeys`, and those of `copies`. */
   readonly keys: readonly KeyHistory[];
@@ -48,7 +52,7 @@ export interface Related extends RelatedPlaces {
   readonly ownKeys: readonly KeyHistory[];
   readonly materials: readonly string[];
   readonly copies: readonly Copy[];
-  /** The keys that can be used in place of one of `ownKeys`, each under that one's name. */
+  /** The keys that can be used in place of one of `ownKeys`, each renamed to the key that it can replace. */
   readonly interchangeable: readonly KeyHistory[];
 }
 
@@ -65,7 +69,8 @@ export async function findRelated(
   const interchangeable = interchangeableKeys(ownKeys, keys, copies);
   const { bucketKeys = [], earlierBuckets = [], disk } = question;
   const first = disk ? disks.firstWritten(disk) : (question.contentSince ?? 0);
-  // A read that began just before a write may have seen it, and the clocks of nodes differ.
+  // Start slightly earlier, because a read that began just before a write may have seen the new data. The
+  // margin is larger in a high-availability cluster, whose nodes' clocks differ.
   const since = Math.max(0, first - (sources.isNode ? NODES_SKEW_MS : SKEW_MS));
   const traced = sourcePlaces(sources, earlierBuckets);
   const ownNames = new Set([...ownKeys, ...interchangeable].map(({ name }) => name));

@@ -1,6 +1,6 @@
 /**
- * Summarises which keys protect the objects of a bucket, for the custody report. The store maintains running
- * totals ("tallies") for each bucket, so the cost does not grow with the number of objects.
+ * Summarises which keys protect the objects of a bucket, for the custody report. The database maintains
+ * running totals ("tallies") for each bucket, so the cost does not grow with the number of objects.
  */
 
 import type { Rows } from '../../../platform/database/rows-contract.ts';
@@ -21,8 +21,8 @@ import {
 import { SubjectError } from '../found-subject.ts';
 
 /**
- * The most rows to read for a prefix or an object. Beyond that, the whole bucket's summary is used, which can
- * overstate access.
+ * The maximum number of database rows to read for a prefix or an object. Beyond that, the whole bucket's
+ * summary is used, which can overstate access.
  */
 const MAX_ROWS = 10_000;
 
@@ -41,7 +41,10 @@ export async function tallyBucket(rows: Rows, bucket: string): Promise<TalliedRo
   );
 }
 
-/** Like `tallyBucket`. If the bucket has few versions, `oldest` is never that of a deleted one. */
+/**
+ * Like `tallyBucket`. If the bucket has few versions, `oldest` is exact: it is never the time of a deleted
+ * version.
+ */
 export async function tallyBucketWithAge(rows: Rows, bucket: string): Promise<TalliedRows> {
   const tallied = await tallyBucket(rows, bucket);
   const versions = countVersions(tallied);
@@ -76,7 +79,7 @@ export function tallyPrefix(
   onlyUploads = false,
 ): Promise<TalliedRows> {
   if (prefix === '') return tallyBucket(rows, bucket);
-  // Read uploads first, so that one that is completed in the meantime is found as an object.
+  // Read uploads first, so that an upload that is completed in the meantime is found as an object.
   const tables = [uploadTable, ...(onlyUploads ? [] : contentTables)];
   return tallyRanges(
     rows,

@@ -1,6 +1,6 @@
 /**
  * Finds which HSMs and backups hold a key material, for the custody report. It implements `HsmFacts` for the
- * clusters of this server, and hsm.ts turns its results into facts for the custody rules.
+ * HSM clusters of this server, and hsm.ts turns its results into facts for the custody rules.
  *
  * The cluster that generated a key is not the only place that has it. The key is also in the cluster's
  * backups, in clusters that were restored from those, in backups of the server, and in HSMs that were lost
@@ -83,7 +83,10 @@ export interface ClusterParts {
   /** Returns the state that an HSM last reported, or undefined if it is unknown. */
   readonly stateOf: (hsmId: string) => HsmState | undefined;
   readonly isUnattended: (hsmId: string) => boolean;
-  /** Returns the pending change to the cluster's row if an HSM reports a weaker quorum than the row has. */
+  /**
+   * Returns the pending change to the cluster's database row if an HSM reports a weaker quorum of
+   * administrators than the row has.
+   */
   readonly weakenQuorum?: (cluster: ClusterRecord) => Pick<ClusterRecord, 'quorum'> | undefined;
   readonly machine: () => Promise<Machine>;
   /** Returns the ids of the HSM backups that a server backup contains, even if the originals were deleted. */
@@ -97,7 +100,10 @@ export interface ClusterParts {
   readonly moreMachines?: readonly string[];
   /** Whether the HSM host with this machine id was reached at a local address. */
   readonly isOtherHere: (machine: string) => boolean;
-  /** Polls the HSMs for their state, and records their exports. See `ReportReadings.read`. */
+  /**
+   * Polls the HSMs for their state, and records their key exports. Resolves with false if the exports could
+   * not be read.
+   */
   readonly recordExports: (cluster: ClusterRecord) => Promise<boolean>;
 }
 
@@ -110,7 +116,7 @@ const CLOSED: readonly (HsmState | undefined)[] = [
   'zeroized',
 ];
 
-/** Implements HsmFacts from the store, and from HSM requests that need no login. */
+/** Implements HsmFacts from the database, and from HSM requests that need no login. */
 export class Clusters implements HsmFacts {
   readonly #parts: ClusterParts;
   #unreachable: Promise<UnreachableClusters> | undefined;
@@ -137,6 +143,7 @@ export class Clusters implements HsmFacts {
     const machine = await this.#parts.machine();
     const copied = await this.#parts.copied();
     const serverBackups = (await this.#parts.serverBackups()).filter(backupExists);
+    // Maps a machine ID to its name. In a cluster's row, `elsewhere` is the ID of its remote machine, if any.
     const hostOf = this.#hostNames(all, machine);
     // Past exposure still counts, even if the cluster no longer has HSMs or backups.
     const clustersWithHsms = family.filter((each) => each.id === own.id || hasHadHsms(each));
@@ -147,8 +154,8 @@ export class Clusters implements HsmFacts {
     const related = all.filter((each) => each.family === own.family);
     const claimed = await claimedMachines(rows, related);
     const mayHaveUnknownExports = await this.#mayHaveUnknownExports(related);
-    // A material has a lineage ID if it is in a key store, has left the HSMs, or came from outside. A quorum
-    // does not protect such keys.
+    // A material has a lineage ID (an identifier that all its copies share) if it is in a key store, has left
+    // the HSMs, or came from outside. A quorum does not protect such keys.
     const quorum =
       material.lineage === undefined &&
       quorumOfFamily({
@@ -158,7 +165,8 @@ export class Clusters implements HsmFacts {
         serverBackups,
         now: this.#parts.now(),
       });
-    // An exported key outlasts the HSMs and their backups.
+    // If an export may be unrecorded, keep the cluster in the result even without HSMs or backups, because an
+    // exported key outlasts them.
     const mayBeOutside =
       mayHaveUnknownExports && material.storeId === undefined && material.erased === undefined;
     const found = family.map((row): HsmCluster => {
@@ -292,8 +300,8 @@ export class Clusters implements HsmFacts {
   }
 
   /**
-   * Returns the row with what the HSMs report now: automatic unlock, or a weaker quorum. The row itself is
-   * updated slightly later.
+   * Returns the cluster's database row, updated with what the HSMs report now: automatic unlock, or a weaker
+   * quorum. The row itself is updated slightly later.
    */
   #asReported(row: ClusterRecord): ClusterRecord {
     const cluster = { ...row, ...this.#parts.weakenQuorum?.(row) };
@@ -308,8 +316,8 @@ export class Clusters implements HsmFacts {
   }
 
   /**
-   * Returns the machines on which the cluster's secrets were saved, as its tag records. A restored cluster
-   * has the secrets of its source, so the tags of the whole family count.
+   * Returns the machines on which the cluster's secrets (its unlock code and password) were saved, as its tag
+   * records. A restored cluster has the secrets of its source, so the tags of the whole family count.
    */
   #savedSecrets(
     cluster: ClusterRecord,
@@ -365,8 +373,8 @@ export class Clusters implements HsmFacts {
   }
 
   /**
-   * Returns the time since which all HSMs have been locked, or undefined if one is unlocked or the seal can
-   * unlock it. For a cluster without HSMs, it returns the time of its deletion or last backup.
+   * Returns the time since which all HSMs have been locked, or undefined if an HSM is unlocked or the seal
+   * can unlock it. For a cluster without HSMs, it returns the time of its deletion or last backup.
    */
   #closedSince(cluster: ClusterRecord, members: readonly HsmMember[], backups: readonly BackupRecord[]) {
     // A PKCS#11 token stays usable with its PIN while the HSMs are locked, and after they are deleted.
@@ -388,7 +396,7 @@ const clusterSecrets = [storageKeyName, unlockName, administratorName, cryptoUse
 const valuesOf = <T>(rows: Rows, table: Table<T>, prefix = ''): Promise<readonly T[]> =>
   Array.fromAsync(scanAll(rows, table, prefix), ({ value }) => value);
 
-/** Whether every member has discarded the password. A member that was not reached still accepts it. */
+/** Whether every HSM has discarded the key store's password. An HSM that was not reached still accepts it. */
 const isDiscarded = ({ credential }: KeyStoreRecord): boolean =>
   credential.state === 'discarded' && credential.notReached.length === 0;
 

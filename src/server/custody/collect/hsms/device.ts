@@ -1,13 +1,15 @@
 /**
- * Custody facts about key material in a "device": a PKCS#11 token that backs an HSM cluster.
+ * Produces the custody report's facts (inputs to its rules) about key material in a "device": a PKCS#11 token
+ * that backs an HSM cluster.
  *
  * The server cannot distinguish a software token from a hardware HSM. So by default, a token is modelled as
- * files on the HSMs' machine that are encrypted under the PIN, and a party with both can extract the key.
+ * files on the HSMs' machine that are encrypted under the PIN, and a person or company (a "party") with both
+ * can extract the key.
  *
  * The operator can declare the token to be hardware, with the fact `hardware`. The PIN then only lets a party
- * use the key. Two kinds of party can still extract it. One is those named in the declaration, because a
- * vendor's backup tools copy even non-extractable keys. The other is an attacker who steals the hardware and
- * gets its PIN.
+ * use the key. Two kinds of party can still extract it. The holders of the hardware's backups, whom the
+ * declaration names, can do so because a vendor's backup tools copy even non-extractable keys. So can an
+ * attacker who steals the hardware and gets its PIN.
  */
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';
@@ -99,7 +101,7 @@ export function deviceFacts(context: DeviceContext, held: KeyInDevice): readonly
   const secret = devicePinName(device.name);
   const place = deviceName(device.name);
   const administrators = [context.tenant, ...context.people.of('hsm-administrator')];
-  // The PIN was in the memory of the HSMs.
+  // Everyone who ever had access to the HSMs' machine may know the PIN, because it was in the HSMs' memory.
   const everAtMachine = context.accessPeriods.flatMap(
     (period) => accessToHsmHost(period, [host], context.machine.host).disks,
   );
@@ -154,8 +156,8 @@ function useFacts({ basis }: FactOf<'hardware'>, { device, host, key, material }
 }
 
 /**
- * Returns the facts for all current and former holders of the hardware's backups. A backup outlasts both its
- * holder's declaration and the key's deletion.
+ * Returns the facts for all current and former holders of the hardware's backups. A backup still counts after
+ * the declaration of its holder is withdrawn, and after the key is deleted.
  */
 const backupFacts = ({ people, accessPeriods }: DeviceContext, { device, material }: KeyInDevice) =>
   [people, ...accessPeriods.map((period) => period.people)]

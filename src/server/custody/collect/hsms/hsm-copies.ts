@@ -1,7 +1,8 @@
 /**
  * Finds the copies of an HSM cluster's keys outside its HSMs, for the custody report: the files of the
- * cluster's backups, and its images in backups of the server. An unlock code protects each copy. If the
- * cluster was in `unattended` mode (automatic unlock), the machine's seal decrypts the copy too.
+ * cluster's backups, and its images (copies of the HSMs' files) in backups of the server. An unlock code
+ * protects each copy. If the cluster was in `unattended` mode (automatic unlock), the machine's seal decrypts
+ * the copy too.
  */
 
 import {
@@ -97,7 +98,10 @@ export const untilAutoUnlockBackupsExpire = (
   backups: readonly BackupRecord[],
 ): number | undefined => latest([closed, ...backups.filter(isUnattended).map(erasureOf)]);
 
-/** Returns `HsmCluster.files`. `erased` is when the material left the last HSM, if it has. */
+/**
+ * Returns the last time at which a file of the cluster had the material, and whether a seal could decrypt
+ * them. `erased` is when the material was erased from the last HSM, or undefined if an HSM still has it.
+ */
 export const filesHistory = (
   { id, start, wasUnattended }: ClusterRecord,
   erased: number | undefined,
@@ -109,9 +113,9 @@ export const filesHistory = (
 });
 
 /**
- * Merges clusters that no longer have the material into one entry, marked `hasNoCopy`. The entry is the
- * cluster that had the material unlocked last, with the file history of all. Related clusters share their
- * machines, so its past exposure includes that of the others.
+ * Merges clusters that no longer have the material into one entry, marked `hasNoCopy`. The entry describes
+ * the cluster that was the last to have the material unlocked, together with the files of all the clusters.
+ * One entry is enough, because these clusters share their list of machines.
  */
 export function lastToClose(clusters: readonly HsmCluster[]): readonly HsmCluster[] {
   const closed = ({ open }: HsmCluster) => open?.to ?? Number.MAX_SAFE_INTEGER;
@@ -125,8 +129,8 @@ export function lastToClose(clusters: readonly HsmCluster[]): readonly HsmCluste
 }
 
 /**
- * Whether an HSM was deleted before the material was erased. It was no longer a member then, so the erasure
- * receipt does not cover it.
+ * Whether an HSM was deleted before the material was erased. Such an HSM had already left the cluster, so the
+ * erasure did not reach it.
  */
 export const missedErasure = ({ deleted }: HsmRecord, { erased = 0 }: HsmMaterialName): boolean =>
   deleted !== undefined && deleted <= erased;

@@ -24,9 +24,10 @@ const periodOf = (from: number, to: number | undefined, entry: string): StorageP
 });
 
 /**
- * Returns the `ever` facts of a material in a cluster. The parties of the cluster's machines could copy the
- * material while the HSMs were unlocked or could unlock automatically. At other times they could copy the
- * locked files, and so could the readers of server backups that had images of the HSMs.
+ * Returns the `ever` facts of a material in an HSM cluster. The parties with access to the cluster's machines
+ * could copy the material while the HSMs were unlocked or could unlock automatically. At other times they
+ * could copy the locked files, and so could the readers of server backups that had images (copies of the
+ * files) of the HSMs.
  */
 export function hsmExposures(
   context: ExposureContext,
@@ -42,12 +43,14 @@ export function hsmExposures(
   };
   const entry = material.lineage[0]?.eventId ?? id;
   const withImages = context.backups.filter((backup) => mayHaveHadImages(backup, clusters));
-  // Each machine is evaluated alone, so that one with a declared root user cannot hide one without.
+  // Each machine is evaluated alone, so that a declared root user on one machine does not replace the
+  // worst-case default on another.
   const atMachines = (access: 'disks' | 'memory') => (period: AccessPeriod) =>
     open.machines.flatMap((names) => accessToHsmHost(period, names, machine.host)[access]);
   const ofBackups = (period: AccessPeriod) =>
     withImages.length === 0 ? [] : readersOfStorage(context, period);
 
+  // Whether a machine's seal could ever decrypt the HSMs' files, as it can with automatic unlock.
   const wasSealed = wasUnattended || withImages.some((backup) => hasAutoUnlockImages(backup, clusters));
   const opened = untilBackupsExpire(periodOf(open.from, open.to, entry), wasSealed ? withImages : []);
   // Sealed (confidential) memory keeps a provider out only if nothing on the machine's disks unlocks the
@@ -73,8 +76,8 @@ export function hsmExposures(
 }
 
 /**
- * Whether a server backup may have had images of the clusters. Every repository counts, because its record
- * does not list the images that it has pruned.
+ * Whether a server backup may have had images of the clusters. Every repository of the continuous backup
+ * counts, because its record does not list the images that it has pruned.
  */
 const mayHaveHadImages = (
   { kind, hsmImages = {}, remoteImages = [] }: KnownBackup,

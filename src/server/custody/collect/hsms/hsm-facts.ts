@@ -11,9 +11,10 @@ import type { AccountId, AccountRegion } from '../../../../base/ids.ts';
 import type { Names } from '../../../../custody/names.ts';
 import type { MachineProvider } from '../../../services/cloudhsm/index.ts';
 
+/** One HSM of a cluster. */
 export interface HsmMember {
   readonly id: string;
-  /** Undefined if unknown, in which case the operator's machine is assumed. */
+  /** The name of the HSM's machine. If it is unknown, the operator's machine is assumed. */
   readonly host: string | undefined;
   /** The user of the operating system. Undefined if it is the server's own user, or unknown. */
   readonly user: string | undefined;
@@ -24,7 +25,10 @@ export interface HsmMember {
    * current mode.
    */
   readonly sealOpens?: boolean;
-  /** Set if the HSM's owner has marked it as lost, so that it will never send an erasure receipt. */
+  /**
+   * Set if the HSM's owner has marked it as lost, so that it will never send an erasure receipt (a
+   * confirmation that it has erased its keys).
+   */
   readonly wasGivenUp?: boolean;
 }
 
@@ -32,7 +36,7 @@ export interface HsmBackup {
   readonly id: string;
   /** When the backup will be destroyed, in milliseconds since the epoch. Undefined if it does not expire. */
   readonly until: number | undefined;
-  /** Undefined if unknown, in which case the operator's machine is assumed. */
+  /** The machine that stores the backup. If it is unknown, the operator's machine is assumed. */
   readonly host: string | undefined;
   /**
    * Whether the backup was created in unattended mode. If so, the host's seal decrypts it even after a mode
@@ -40,15 +44,15 @@ export interface HsmBackup {
    */
   readonly sealOpens: boolean;
   /**
-   * Set for an image from another machine. `sealOpens` then refers to that machine's seal. `host` is
-   * undefined if it is unknown.
+   * Set if the backup is an image (a copy of an HSM's files) that was made on another machine. `sealOpens`
+   * then refers to that machine's seal. `host` is undefined if it is unknown.
    */
   readonly madeOn?: { readonly host: string | undefined; readonly hasRecoveryKey: boolean };
 }
 
 /** A machine on which the unlock code and the administrator's password were saved. */
 export interface SavedSecrets {
-  /** Undefined if unknown, in which case the operator's machine is assumed. */
+  /** The machine's name. If it is unknown, the operator's machine is assumed. */
   readonly host: string | undefined;
   /** Milliseconds since the epoch. `to` is undefined while the files are there. */
   readonly from: number;
@@ -94,7 +98,10 @@ export interface ClaimedMachine {
 export interface EarlierBackup {
   readonly id: string;
   readonly region: string;
-  /** When it will be gone, or was, in milliseconds since the epoch. Undefined if it does not expire. */
+  /**
+   * When the backup will be erased, or was erased, in milliseconds since the epoch. Undefined if it does not
+   * expire.
+   */
   readonly until: number | undefined;
   /** Whether its deletion has been requested. */
   readonly isDeleted: boolean;
@@ -119,9 +126,12 @@ export interface QuorumGap {
   readonly region: string;
 }
 
-/** The quorum of administrators in a family of clusters. It counts only if all three lists are empty. */
+/**
+ * The quorum of administrators in a family of clusters. The report counts it as protection only if `gaps`,
+ * `backups` and `serverBackups` are all empty.
+ */
 export interface FamilyQuorum {
-  /** The smallest quorum among the clusters that have one, or 1 if none has. */
+  /** The smallest quorum among the clusters, or 1 if no cluster has a quorum. */
   readonly size: number;
   readonly gaps: readonly QuorumGap[];
   readonly backups: readonly EarlierBackup[];
@@ -192,14 +202,17 @@ export interface HsmCluster {
   };
   /** Whether a user can export the key by wrapping it. */
   readonly extractable: boolean;
-  /** Set for the keys that never left the HSMs. It is the same for all clusters of a family. */
+  /**
+   * The quorum of administrators. It is set only for keys that never left the HSMs, and is the same for all
+   * clusters of a family.
+   */
   readonly quorum?: FamilyQuorum;
   /**
    * Whether exports may be missing from the record. That happens if an HSM of the family was removed before
    * it reported them, or if a limit stopped the recording.
    */
   readonly mayHaveUnknownExports?: boolean;
-  /** Undefined when no custom key store uses the key through this cluster. */
+  /** The custom key store that uses the key through this cluster, if any. */
   readonly store:
     | {
         readonly id: string;
@@ -211,7 +224,8 @@ export interface HsmCluster {
         /** Whether receipts show that every HSM has discarded the password of `kmsuser`. */
         readonly passwordDiscarded: boolean;
         /**
-         * When the password was stored, in milliseconds since the epoch. Later backups may contain its token.
+         * When the password was stored, in milliseconds since the epoch. Later backups may contain it in
+         * encrypted form.
          */
         readonly passwordSince: number;
       }
@@ -220,7 +234,10 @@ export interface HsmCluster {
 
 /** Identifies key material in HSMs. */
 export interface HsmMaterialName extends AccountRegion {
-  /** The lineage of the material, which is the same for every copy. Undefined for all keys of the cluster. */
+  /**
+   * An ID that every copy of the material shares. If it is undefined, this name stands for all keys of the
+   * cluster.
+   */
   readonly lineage: string | undefined;
   /** The cluster that generated or exported the material. */
   readonly clusterId: string;
@@ -251,9 +268,9 @@ export interface HsmFacts {
    */
   askExports(again: boolean): Promise<UnreachableClusters>;
   /**
-   * Returns the clusters that hold the material, even if only in backups. Of those that once held it, the
-   * result has the last one, marked with `hasNoCopy`. Returns undefined if the material's cluster is not on
-   * this server, in which case its holders are unknown.
+   * Returns the clusters that hold the material, even if only in backups. The result also has the last
+   * cluster that formerly held it, marked with `hasNoCopy`. Returns undefined if the material's cluster is
+   * not on this server, in which case its holders are unknown.
    */
   clustersWithMaterial(material: HsmMaterialName): Promise<readonly HsmCluster[] | undefined>;
   /**

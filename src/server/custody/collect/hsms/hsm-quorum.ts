@@ -1,7 +1,7 @@
 /**
- * Custody facts about an HSM cluster whose quorum of administrators cannot be bypassed (see quorum-gaps.ts).
- * Such HSMs export a key only with enough approvals. The approvals are modelled as a secret, of which each
- * administrator has one share.
+ * Produces the facts (inputs of the custody report's rules) about an HSM cluster whose quorum of
+ * administrators cannot be bypassed (see quorum-gaps.ts). Such HSMs export a key only with enough approvals.
+ * The approvals are modelled as a secret, of which each administrator has one share.
  */
 
 import { assumed, enforced, withBasis } from '../../../../custody/basis.ts';
@@ -32,8 +32,9 @@ const NO_HOLDERS: readonly PartyKind[] = [
 ];
 
 /**
- * Adds a gap to the quorum if a declared holder of the unlock code has any further access. The declaration
- * overrides the cluster's tag, which claims that the holder has none.
+ * Marks the quorum as open to bypass (a "gap") if the operator has declared a holder of the unlock code who
+ * has any further access. That declaration overrides the cluster's tag, which claims that the holder has no
+ * other access.
  */
 export function withDeclaredHolders(clusters: readonly HsmCluster[], people: People): readonly HsmCluster[] {
   const keepers = people.each('keeper');
@@ -55,7 +56,7 @@ export function withDeclaredHolders(clusters: readonly HsmCluster[], people: Peo
 
 /**
  * Returns the facts about who can export a material from an HSM. Without a quorum, every user of an
- * extractable key can (custody/defaults.ts).
+ * extractable key can export it.
  */
 export const exportFacts = (
   cluster: HsmCluster,
@@ -106,10 +107,11 @@ export function approvalFacts(
 }
 
 /**
- * Whether a party may stand for several administrators. A cluster has more administrators than its quorum
- * size, so if fewer are declared, a name may be a company that employs several. The placeholder party counts
- * as one person, unless it has a jurisdiction that the tenant lacks. That jurisdiction then applies to all
- * administrators, and its government can compel them together.
+ * Whether a party (a named person, company or role) may stand for several administrators. A cluster has more
+ * administrators than its quorum size, so if fewer are declared, a name may be a company that employs
+ * several. If none is declared, the placeholder for them counts as one person, unless it has a jurisdiction
+ * that the tenant lacks. That jurisdiction then applies to all administrators, and its government can compel
+ * them together.
  */
 function mayBeSeveral(party: string, people: People, tenant: string, size: number): boolean {
   if (people.isDeclared('hsm-administrator'))

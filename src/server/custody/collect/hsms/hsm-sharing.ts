@@ -1,14 +1,14 @@
 /**
  * Finds the HSM backups that may contain a key material, and the other accounts that they were shared with,
- * for the custody report. A "family" is a cluster together with all clusters that descend from it through
- * backups.
+ * for the custody report. A "family" is an HSM cluster together with all clusters that descend from it
+ * through backups.
  */
 import type { BackupRecord, ClusterRecord } from '../../../services/cloudhsm/index.ts';
 import type { HsmMaterialName, HsmSharing } from './hsm-facts.ts';
 
 /**
  * Whether a backup may have the material. The time of completion decides, because a backup's file is written
- * after its row, and much later if no HSM is active.
+ * after its database row, and much later if no HSM is active.
  */
 export const mayHold = ({ created, content }: BackupRecord, { made = 0, erased }: HsmMaterialName): boolean =>
   content?.keys !== 0 &&
@@ -17,8 +17,8 @@ export const mayHold = ({ created, content }: BackupRecord, { made = 0, erased }
 
 /**
  * Returns the accounts that are linked to the family by shared backups. `holders` are the clusters that may
- * have the material. It uses only the rows of the cluster's own account, because a tenant's view has no
- * others.
+ * have the material. It uses only the records of the cluster's own account, because a tenant's report cannot
+ * read those of other accounts.
  */
 export function sharingOf(
   { family, account }: ClusterRecord,

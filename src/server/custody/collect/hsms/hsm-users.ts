@@ -1,6 +1,6 @@
 /**
- * Custody facts about the users of an HSM cluster: its administrators and crypto users, and the passwords and
- * unlock code that they hold.
+ * Produces the custody report's facts (the input of its rules) about the users of an HSM cluster: its
+ * administrators and crypto users, and the passwords and unlock code that they hold.
  */
 import { enforced, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, PartyKind } from '../../../../custody/facts.ts';
@@ -12,11 +12,11 @@ import { countedQuorum } from './hsm-quorum.ts';
 export interface HsmUsers {
   /** Facts about the users and the secrets that they keep. */
   readonly facts: readonly Fact[];
-  /** The parties that can connect to the HSMs. */
+  /** The people, companies and roles that can connect to the HSMs. */
   readonly parties: readonly string[];
   /**
-   * The credentials that allow use of the key. An administrator's does, since it can reset a crypto user's
-   * password.
+   * The credentials that allow use of the key. The administrator's password is included, because an
+   * administrator can reset a crypto user's password.
    */
   readonly credentials: readonly string[];
 }
@@ -28,8 +28,8 @@ export interface HsmUsers {
  */
 export function hsmUsers(people: People, tenant: string, of: HsmCluster, direct: boolean): HsmUsers {
   const { id: cluster } = of;
-  // A quorum counts only while a separate holder has the unlock code. The tenant stands for that holder, so
-  // the administrators do not get the code.
+  // If the report counts a quorum of administrators, only the tenant gets the unlock code. Such a quorum
+  // requires that a separate person holds the code, and the tenant stands for that person.
   const isKept = (party: string, secret: string) =>
     party === tenant || secret !== unlockName(cluster) || countedQuorum(of) === undefined;
   const kinds: readonly (readonly [PartyKind, ...string[]])[] = [

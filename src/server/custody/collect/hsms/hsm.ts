@@ -70,7 +70,7 @@ interface HsmContext extends ExposureContext {
   readonly callers: OtherAccounts;
 }
 
-/** Returns the facts about a material in one cluster: users, members, backups and past exposure. */
+/** Returns the facts about a material in one cluster: users, HSMs, backups and past exposure. */
 export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
   const { cluster } = holding;
   const supposed = withBasis(
@@ -91,7 +91,8 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
   const context = {
     ...given,
     people: given.people.with([...supposed, ...claimed]),
-    // A valid claim predates the family's HSMs on that machine, so it also applies to every past period.
+    // A claim is accepted only if it was made before any HSM was placed on the machine, so it also applies to
+    // every past period.
     accessPeriods: given.accessPeriods.map((period) => ({
       ...period,
       people: period.people.with([...past, ...hosting]),
@@ -147,8 +148,8 @@ function factsOfDevice(
 }
 
 /**
- * Returns the facts about an unlock code and password that were saved on a machine. Removing the files stops
- * only a later theft, because the machine's administrators may have copied them.
+ * Returns the facts about an unlock code and password that were saved on a machine. Removing the files
+ * protects only against a later theft, because the machine's administrators may have copied them.
  */
 function savedSecretsFacts(
   context: HsmContext,
@@ -306,10 +307,11 @@ function backupFacts(context: HsmContext, holding: ClusterWithMaterial, backup: 
 }
 
 /**
- * Returns the facts about an HSM image that is encrypted to a recovery key. Decrypting it takes two secrets:
- * the recovery key, and either the unlock code or the seal. A `stored` fact can name only one. So the pair is
- * modelled as a single secret, which the recovery key's file stores under the unlock code. That file counts
- * as present on the machine that created it, because the server cannot see whether it was removed.
+ * Returns the facts about an HSM image (a backup of its files) that is encrypted to a recovery key.
+ * Decrypting it takes two secrets: the recovery key, and either the unlock code or the seal. A `stored` fact
+ * can name only one. So the pair is modelled as a single secret, which the recovery key's file stores under
+ * the unlock code. That file counts as present on the machine that created it, because the server cannot see
+ * whether it was removed.
  */
 function recoveryKeyFacts(
   context: HsmContext,
@@ -354,7 +356,7 @@ function restoreFacts(context: HsmContext, holding: ClusterWithMaterial): readon
 
 /**
  * Returns the name of the key store's password, if it is valid. It counts as valid after a disconnect, until
- * receipts show that the HSMs have discarded it.
+ * the HSMs have confirmed that they discarded it.
  */
 export const kmsUser = ({ store }: HsmCluster): readonly string[] =>
   store === undefined || (!store.isConnected && store.passwordDiscarded) ? [] : [kmsUserName(store.id)];

@@ -1,9 +1,9 @@
 /**
  * Finds the "gaps" in an HSM cluster's quorum of administrators: the ways in which one person could obtain
- * keys without approval. The custody report credits a quorum only if it has none.
+ * keys without approval. The custody report credits a quorum only if it has no gap.
  *
  * A quorum stops exports through the HSMs. It does not protect their files: the unlock code and any backup
- * yield every key, and a backup from before the quorum restores to HSMs without one. All clusters that
+ * yield every key, and a backup from before the quorum restores to HSMs without a quorum. All clusters that
  * descend from one another through backups (a "family") have the same keys, so one gap in any of them is
  * enough.
  *
@@ -45,7 +45,7 @@ export function quorumOfFamily(family: Family): FamilyQuorum {
       .filter((backup) => backup.clusterId === cluster.id && isEarlier(backup, keeperSince(cluster, family)))
       .map((backup) => ({ backup, until: endOf(backup, cluster) })),
   );
-  // Until the owner's statement, each new backup is an earlier one too.
+  // Until the owner has made that statement, each new backup counts as an "earlier" backup too.
   const future = running
     .filter((cluster) => keeperSince(cluster, family) === Infinity)
     .map((cluster) => ({ backup: cluster, until: expiryOf(now, cluster) }));
@@ -77,8 +77,8 @@ const hasHsms = ({ hsms }: ClusterRecord): boolean => hsms.length > 0;
 
 /**
  * Returns the time since which only the designated holder has the cluster's unlock code, or Infinity if
- * others may have it. A restored cluster has the code of its source, so a code that any cluster has saved on
- * a machine counts.
+ * others may have it. A restored cluster has the code of its source, so the code counts as known if it was
+ * saved on a machine for any cluster of the family.
  */
 function keeperSince({ quorum, start }: ClusterRecord, { clusters }: Family): number {
   const since = start === 'attended' ? quorum?.keeperSince : undefined;
@@ -90,7 +90,7 @@ function gapsOf(cluster: ClusterRecord, family: Family): readonly QuorumGap['kin
   const { quorum, hsms, lost = [] } = cluster;
   const since = keeperSince(cluster, family);
   const isRunning = hasHsms(cluster);
-  // An HSM that left without being erased has the quorum and the unlock code of that time.
+  // An HSM that left the cluster without being erased still has the quorum and the unlock code of that time.
   const left = [...lost, ...hsms.filter(({ deleted }) => deleted !== undefined)];
   const found: Readonly<Record<Exclude<QuorumGap['kind'], 'declared keeper'>, boolean>> = {
     unattended: isRunning && cluster.start === 'unattended',
@@ -149,7 +149,8 @@ const hasEarlierImage = (
   { id, deleted = Infinity }: ClusterRecord,
   since: number,
 ): boolean =>
-  // The record of a repository still names a cluster whose images have all been pruned.
+  // Ignore clusters that were deleted before the backup's oldest data. A backup repository's record still
+  // names a cluster after all copies of its files ("images") have been pruned.
   created <= deleted &&
   ((Object.hasOwn(hsmImages, id) && created <= since) ||
     remoteImages.some((images) => images.clusterId === id && images.since < since));

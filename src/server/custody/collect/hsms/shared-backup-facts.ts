@@ -1,6 +1,6 @@
 /**
- * Custody facts about the other accounts that have shared, restored or may restore a backup of an HSM
- * cluster.
+ * Produces the facts (the input of the custody report's rules) about the other accounts that have shared,
+ * restored or may restore a backup of an HSM cluster.
  */
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import type { Doubt } from '../../../../custody/doubts.ts';
@@ -17,8 +17,9 @@ export interface OtherAccounts {
 
 /**
  * Returns the facts about one other account. The server cannot see which secrets were passed on with a shared
- * backup, so that account is at best "not known". If the account has the material, the same holds for all
- * other parties, because this report does not follow what that account does with it.
+ * backup, so the answer about that account is at best "Not known". If the account has the key material, the
+ * answer about everyone else is at best "Not known" too, because the report cannot follow what the account
+ * does with the material.
  */
 export function sharingFacts(
   callers: OtherAccounts,

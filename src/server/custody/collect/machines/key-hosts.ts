@@ -1,11 +1,11 @@
 /**
- * Custody facts for a server that uses a key host: a separate machine that holds the seal and the root key,
- * and runs the engines, which are the processes that hold key material. See docs/audit/custody-report.md,
- * "Key hosts".
+ * Produces the facts (inputs of the custody report's rules) for a server that uses a key host: a separate
+ * machine that holds the seal and the root key, and runs the engines, which are the processes that hold key
+ * material. See docs/audit/custody-report.md, "Key hosts".
  *
  * A key host takes two things off the server's machine: the engines' memory, and the seal. `machineFacts`
- * omits those only if `hasEnginesElsewhere`. Everything in this file adds access, so it also applies to a key
- * host that the operator has not declared:
+ * omits those two from the server's facts only if `hasEnginesElsewhere` is true. Everything in this file adds
+ * access, so it also applies to a key host that the operator has not declared:
  *
  * - The key host's own root user and hosting provider have the keys.
  * - The pre-shared key is stored on the server, and its holder can do everything that the server can.
@@ -39,11 +39,16 @@ import { KEPT_COPY, REMOTE_SERVICE } from './stolen-machine.ts';
 export const presentKeyHosts = ({ keyHosts }: Machine): readonly KeyHost[] =>
   keyHosts?.all.filter(({ until }) => until === undefined) ?? [];
 
-/** Returns the machine that runs the engines, for use in the `basis` of facts. */
+/**
+ * Returns the name of the machine that runs the engines: the key host if there is one, or else the server.
+ */
 export const engineHostOf = (machine: Machine): string =>
   (machine.seal.isOnKeyHost && presentKeyHosts(machine)[0]?.host) || machine.host;
 
-/** Returns the parties that are declared as root or provider of a machine. */
+/**
+ * Returns the people and companies ("parties") that the operator has declared as root or hosting provider of
+ * a machine.
+ */
 const partiesAt = (people: People, host: string): readonly string[] =>
   [...people.each('root'), ...people.each('provider')].flatMap((fact) =>
     fact.host === host ? fact.party : [],
@@ -153,9 +158,9 @@ const useFacts = (context: Context, keys: readonly KeyHistory[]): readonly Fact[
 
 /**
  * Returns the facts about the secrets that the pre-shared key decrypts. The key host withholds only the
- * domain keys and the engines' material from the server. So the pre-shared key decrypts every other secret
- * that is stored under the seal, such as a key store's password or the files of an automatically unlocked
- * HSM. Kinds of secret that are added later are covered too.
+ * domain keys (which encrypt stored key material) and the KMS key material from the server. So the pre-shared
+ * key decrypts every other secret that is stored under the seal, such as a key store's password or the files
+ * of an automatically unlocked HSM. Kinds of secret that are added later are covered too.
  */
 function openedFacts(context: Context, keys: readonly KeyHistory[], facts: readonly Fact[]): readonly Fact[] {
   const inEngines = new Set(
@@ -182,7 +187,7 @@ const stolenKeyFacts = (opened: readonly Fact[]): readonly Fact[] =>
 /** Whether the material existed before a time. The material of a simulated key does not exist yet. */
 function existedBefore({ record, isSupposed }: KeyHistory, material: MaterialHistory, time: number): boolean {
   if (isSupposed && record === undefined) return false;
-  // The lineage of a replica begins later than its material.
+  // Use the earlier of the two times, because a replica key's history begins after its material was created.
   const created = record?.materials.find(({ id }) => id === material.id)?.created ?? Infinity;
   return Math.min(created, material.storagePeriods[0]?.begin.time ?? 0) <= time;
 }
@@ -238,8 +243,8 @@ function earlierMachineFacts(context: Context, key: KeyHistory, material: Materi
 
 /**
  * Returns facts that make former administrators of a key host holders of the seal. This is needed only for
- * those who still have access to the server, because ../secrets/secrets.ts records no past exposure of the
- * seal for them.
+ * former administrators who still have access to the server, because ../secrets/secrets.ts records no past
+ * exposure of the seal for them.
  */
 function formerAdministratorFacts({ machine, accessPeriods }: Context): readonly Fact[] {
   const atKeyHosts = ({ people }: AccessPeriod) =>

@@ -3,9 +3,10 @@
  * the server: key hosts, HSM hosts and volume hosts. A missing kind would give a false "No", so a new kind in
  * platform/machines/names.ts does not compile until it has a complete entry here.
  *
- * An entry produces facts only about the machine's processes, storage places and secrets. Other code adds the
- * parties that have access to every host in those facts: an assumed root user (custody/defaults.ts), a
- * hosting company (../parties/ownership.ts) and an attacker who steals the machine (stolen-machine.ts).
+ * An entry produces facts (the input of the report's rules) only about the machine's processes, storage
+ * places and secrets. Other code adds the people and companies that have access to every host in those facts:
+ * an assumed root user (custody/defaults.ts), a hosting company (../parties/ownership.ts) and an attacker who
+ * steals the machine (stolen-machine.ts).
  */
 
 import type { Fact } from '../../../../custody/facts.ts';
@@ -33,7 +34,7 @@ export interface MachineContext extends MaterialContext {
   readonly now: number;
   readonly related: Related;
   readonly holdings: readonly ClusterWithMaterial[];
-  /** The clusters that once had a material, but have neither HSMs nor backups with it now. */
+  /** The HSM clusters that once had a material, but have neither HSMs nor backups with it now. */
   readonly formerHoldings: readonly ClusterWithMaterial[];
   readonly callers: Callers;
   readonly disks: Disks;
@@ -74,7 +75,7 @@ interface MachineCustody {
   readonly hasRootKey: boolean;
   /**
    * Whose reports may name the machine. A machine that is shown only to its users is not in `Machine`, which
-   * every tenant gets. It is found through the rows that the viewer may read.
+   * every tenant gets. Such a machine is found through the database rows that the asking tenant may read.
    */
   readonly shownTo: 'every tenant' | 'its users';
 }
@@ -215,7 +216,7 @@ export const hostsWithRootKey = (machine: Machine): readonly string[] =>
 
 type HsmLocation = 'server' | 'hsm-host' | 'tenant-hsm-host';
 
-/** Returns the facts about the clusters in one location. Each cluster is in exactly one. */
+/** Returns the facts about the clusters in one location. Each HSM cluster has exactly one location. */
 export const clusterFacts = (context: MachineContext, location: HsmLocation): readonly Fact[] =>
   [...context.holdings, ...context.formerHoldings]
     .filter((holding) => locationOf(holding, context.machine) === location)

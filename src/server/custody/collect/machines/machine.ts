@@ -1,6 +1,7 @@
 /**
- * Custody facts about the server's own machine: its processes, whether calls to them are encrypted, its data
- * folder and its seal. The seal protects the root key, and each of its "slots" is one method of unsealing.
+ * Describes the server's own machine as facts, the input of the custody report's rules: its processes,
+ * whether calls to them are encrypted, its data folder and its seal. The seal protects the root key, and each
+ * of its "slots" is one method of unsealing.
  */
 
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -45,8 +46,8 @@ function processes(machine: Machine, names: readonly string[]): readonly Fact[] 
   });
   return [
     ...withBasis(enforced('the operating system', host), ...names.map(proc)),
-    // Plain HTTP from other machines gets no `tls` fact, so it counts as exposed unless a declaration adds
-    // one.
+    // Plain HTTP from other machines gets no `tls` fact, so it counts as exposed unless the operator declares
+    // that the calls are encrypted.
     ...((listensBeyondHost && !isEncrypted) || nodes?.hasPlainHttp
       ? []
       : withBasis(
@@ -85,7 +86,7 @@ export const isQuorum = (slot: string): boolean => slot.startsWith('quorum');
 /**
  * Whether unsealing needs another machine. The server cannot distinguish a local TPM from a remote service,
  * so the operator must declare this. The declaration names no slot. It therefore counts only while exactly
- * one slot unseals automatically, because a second one could be a TPM.
+ * one slot unseals automatically, because a second such slot could be a TPM.
  */
 const needsAnotherMachine = (
   { slots = ['file'], earlierSealSteps, needsQuorum }: Machine['seal'],
@@ -98,8 +99,8 @@ const needsAnotherMachine = (
   people.each('remote').some(({ secret }) => secret === SEAL);
 
 /**
- * Returns the facts for one placeholder party that stands for all holders of the seal's slots, in addition to
- * any declared holders.
+ * Returns the facts for a placeholder that stands for everyone who can unseal with a slot, in addition to any
+ * holders that the operator has named.
  */
 export const slotHolderFacts = (): readonly Fact[] =>
   withBasis(

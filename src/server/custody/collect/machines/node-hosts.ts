@@ -1,7 +1,7 @@
 /**
  * Records the hosts on which the nodes of a high-availability cluster have run, for the custody report. Each
- * has had the root key and may still have a copy of the seal, so it counts until the seal is rotated. Rows
- * are never deleted, because the report also covers past access.
+ * host has had the root key and may still have a copy of the seal, so it counts until the seal is rotated.
+ * The records are never deleted, because the report also covers past access.
  */
 
 import { hash } from 'node:crypto';
@@ -14,9 +14,9 @@ import { defineTable } from '../../../platform/database/table.ts';
 import type { Machine, NodeHost } from '../sources.ts';
 
 interface HostRow extends NodeHost {
-  /** The generation of the seal. */
+  /** The seal's generation, a number that increases with each rotation of the seal. */
   readonly generation: number;
-  /** Milliseconds since the epoch. */
+  /** When the host was recorded, in milliseconds since the epoch. */
   readonly since: number;
 }
 
@@ -49,8 +49,9 @@ export async function recordNodeHost(
 }
 
 /**
- * Adds the nodes to the description of this machine, if the data has ever been in PostgreSQL. On a node,
- * the database counts even if its administrator has deleted these rows.
+ * Adds the nodes to the description of this machine, if the data has ever been in PostgreSQL. If this server
+ * is itself a node (`isNode`), the nodes are added even if the table is empty, because the database's
+ * administrator could have deleted its rows.
  */
 export async function withNodes(
   machine: Machine,

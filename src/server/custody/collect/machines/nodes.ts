@@ -11,14 +11,16 @@ import type { KnownBackup, Machine, NodeHost } from '../sources.ts';
 
 /**
  * Returns the machine with duplicate node hosts removed, because a cluster may have had thousands. Hosts give
- * the same answers if they have the same user and seal, and no declaration names them.
+ * the same answers if they have the same user and seal, and the operator's declarations (statements about
+ * people and machines) name neither host.
  */
 export function withDistinctNodes(machine: Machine, declared: readonly Declared[]): Machine {
   const { nodes } = machine;
   if (nodes === undefined) return machine;
   const named = new Set(declared.map(({ about }) => about.host));
   const keyOf = ({ host, user, seal }: NodeHost) => JSON.stringify([named.has(host) && host, user, seal]);
-  // Sort this machine last. The map keeps the last of equivalent hosts, and this one is described anyway.
+  // Sort this machine last. The map keeps the last of several equivalent hosts, and this machine is in the
+  // report anyway.
   const isOwn = ({ host }: NodeHost) => Number(host === machine.host);
   const distinct = (all: readonly NodeHost[]) => [
     ...new Map(all.toSorted((a, b) => isOwn(a) - isOwn(b)).map((each) => [keyOf(each), each])).values(),
@@ -34,7 +36,8 @@ export const machinesOf = (machine: Machine): readonly Machine[] => [
 
 /**
  * Describes the database as a backup that is never complete, because deleted rows stay in PostgreSQL's files,
- * log, replicas and backups. Only a declared retention limits how far back it goes.
+ * log, replicas and backups. Its history goes back to the first node, unless the operator has declared a
+ * retention period.
  */
 export function databaseHistory(
   { nodes }: Machine,

@@ -1,6 +1,6 @@
 /**
  * Lists the machines that work with a server, such as key hosts and volume hosts, for the custody report.
- * platform/machines/register.ts defines this register.
+ * platform/machines/register.ts defines the register, the server's list of these machines.
  */
 
 import type { KindName } from '../../../platform/machines/names.ts';

@@ -1,11 +1,11 @@
 /**
  * Models an attacker with a stolen server (`thief-of-disk`) for the custody report. The attacker gets every
- * file that the server can open, on any disk, and any TPM or token that unseals automatically. The same
- * attacker steals the HSM and volume hosts.
+ * file that the server can open, on any disk, and any TPM or PKCS#11 token that unseals automatically. The
+ * same attacker steals the HSM and volume hosts.
  *
  * Other code therefore records only which machine a storage place is on, and `stolenPlaceFacts` makes the
- * attacker a reader of all such places. ../copies/colocated-files.ts covers those who get less than a whole
- * machine.
+ * attacker a reader of all such places. ../copies/colocated-files.ts covers attackers who get less than a
+ * whole machine.
  */
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';
@@ -17,7 +17,10 @@ export const THIEF = 'thief-of-disk';
 export const KEPT_COPY = 'kept copy';
 export const REMOTE_SERVICE = 'remote service';
 
-/** Returns facts that let the attacker read each place that `facts` put on a machine. */
+/**
+ * Returns facts (inputs of the custody rules) that let the attacker read each place that `facts` put on a
+ * machine.
+ */
 export function stolenPlaceFacts(facts: readonly Fact[]): readonly Fact[] {
   const stolen = factsOfKind(facts, 'place').filter(
     ({ host, kind }) => host !== undefined && kind !== KEPT_COPY && kind !== REMOTE_SERVICE,

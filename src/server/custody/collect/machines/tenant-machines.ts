@@ -1,7 +1,7 @@
 /**
- * Decides which HSM machines the custody report counts as a tenant's own, and produces the facts about their
- * root users and hosting providers. A tenant "claims" a machine by adding it to its account. See
- * docs/internals/decisions/hsm-hosts.md#a-tenants-machine.
+ * Decides which HSM machines the custody report counts as a tenant's own, and produces the facts (the
+ * report's input) about their root users and hosting providers. A tenant "claims" a machine by adding it to
+ * its account. See docs/internals/decisions/hsm-hosts.md#a-tenants-machine.
  */
 
 import { assumed, toIsoTime, withBasis } from '../../../../custody/basis.ts';
@@ -23,7 +23,7 @@ import type { People } from '../parties/people.ts';
 import { FORMER_HOST_PREFIX, TENANTS_HOST_SUFFIX } from '../parties/placeholders.ts';
 
 /**
- * Returns the machines of these clusters that count as an account's own. All of these must hold:
+ * Returns the machines of these HSM clusters that count as an account's own. All of these must hold:
  *
  * - The account added the machine before the cluster's HSMs were placed on it.
  * - The account has not removed the machine since.
@@ -109,8 +109,8 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
 /**
  * Assumes a hosting company for each address at which the cluster once had HSMs, unless a provider is
  * declared for that address. This covers machines that were emptied, moved or removed. (Removing a machine
- * ends the account's declarations about it.) ../parties/ownership.ts does the same for the machines that
- * have HSMs now, and explains the exception.
+ * ends the account's declarations about it.) No company is assumed if neither any jurisdiction nor the
+ * machine's root user is declared. ../parties/ownership.ts does the same for the machines that have HSMs now.
  */
 export function simulatedPastHosting(
   people: People,

@@ -1,6 +1,6 @@
 /**
- * Custody facts about volume hosts: the machines that store, or have stored, the volumes of a
- * high-availability cluster. See docs/internals/decisions/volumes.md.
+ * Produces the custody report's facts (the input of its rules) about volume hosts, the machines that store,
+ * or have stored, the volumes of a high-availability cluster. See docs/internals/decisions/volumes.md.
  */
 
 import { assumed, enforced, withBasis } from '../../../../custody/basis.ts';
@@ -15,8 +15,8 @@ import type { KeyHistory, StoragePeriod } from '../secrets/key-history.ts';
  *
  * @param keys The keys that protect the content, which passes through the machine in plaintext whenever it is
  *   read.
- * @param own The pseudo-keys that stand for attached volumes and for unencrypted content, which the machine
- *   holds now.
+ * @param own Placeholder keys for what the machine holds now: the data keys of attached volumes, and
+ * unencrypted content.
  * @param dataKeyPeriods The periods in which the machine could get a data key of the content.
  */
 export function volumeMachineFacts(

@@ -1,8 +1,8 @@
 /**
- * Adjusts the custody facts for a server with custodians, the people who must approve sensitive operations.
- * Staff who are restricted to the `lockholm` command ("confined") can then no longer act alone. An approval
- * is modelled as a share of the secret that the operation yields. See docs/audit/custody-report.md,
- * "Multi-party approval".
+ * Adjusts the facts (the input of the custody report's rules) for a server with custodians, the people who
+ * must approve sensitive operations. Staff who are restricted to the `lockholm` command ("confined") can then
+ * no longer act alone. An approval is modelled as a share of the secret that the operation yields. See
+ * docs/audit/custody-report.md, "Multi-party approval".
  */
 
 import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -35,8 +35,8 @@ import type { Credentials, Machine, Sources } from '../sources.ts';
 import type { People } from './people.ts';
 
 /**
- * The approvable actions that can only destroy data. Every other action counts as a way to read, so a new one
- * cannot be forgotten.
+ * The approvable actions that can only destroy data. Every other action counts as a way to read, so a newly
+ * added action cannot be forgotten.
  */
 const ONLY_DESTROY: readonly string[] = ['clock', 'erase-backups'] satisfies readonly CoveredAction[];
 
@@ -65,8 +65,8 @@ export interface CustodianContext {
  *
  * Staff may have used an old access key after the approval rules took effect, and a session outlives the key
  * that obtained it. So every live session counts, until all sessions have been ended once. After that, a
- * session still counts if a role obtained it through a chain of sessions that began before the rules. Such a
- * chain survives the routine replacement of the key that signs sessions.
+ * session still counts if a role obtained it through a chain of sessions that began before the approval rules
+ * took effect (`established`). Such a chain survives the routine replacement of the key that signs sessions.
  */
 function accountsWithOlderSessions(
   issued: Issued,
@@ -85,7 +85,7 @@ function accountsWithOlderSessions(
 
 /**
  * Replaces each fact that gives confined staff a secret with a quorum for that secret. Each member of staff
- * gets a share. So does each custodian, because any of them can be the requester.
+ * gets a share. Each custodian gets a share too, because any custodian can be the requester.
  */
 export function withCustodians(
   facts: readonly Fact[],
@@ -95,8 +95,8 @@ export function withCustodians(
   const { custodians, people, machine, credentials } = context;
   if (custodians === undefined) return facts;
   const staff = people.of('staff');
-  // Staff could have kept an access key from before the rules. A tenant cannot see the keys of other
-  // accounts.
+  // Staff could have kept an access key from before the rules. A tenant cannot see the access keys of other
+  // accounts, so its report does not rely on the quorum for those accounts.
   const olderAccessKeys = credentials.filter(({ created }) => created <= custodians.established);
   const inSession = accountsWithOlderSessions(context.callers.reach.issued, custodians.established, sources);
   const accounts = [...olderAccessKeys.map(({ account }) => account), ...inSession];

@@ -1,7 +1,8 @@
 /**
- * Converts declarations to custody facts, and validates them against what the server observes. A declaration
- * is a statement by the operator about something that the server cannot see, such as who is root on a
- * machine, or which jurisdiction (`law`) a party (a person, company or role) is subject to.
+ * Converts declarations to facts (the input of the custody report's rules), and validates them against what
+ * the server observes. A declaration is a statement by the operator about something that the server cannot
+ * see, such as who is root on a machine, or which jurisdiction (`law`) a party (a person, company or role) is
+ * subject to.
  */
 
 import { didYouMean } from '../../../../base/text/did-you-mean.ts';
@@ -52,7 +53,7 @@ export interface KnownNames extends Names {
   /** The name of the server's machine. */
   readonly host: string;
   readonly user: string;
-  /** The hosts and users of nodes, now and at any time. */
+  /** The hosts and users of a high-availability cluster's current and former nodes. */
   readonly nodes?: Pick<NonNullable<Machine['nodes']>, 'present' | 'ever'> | undefined;
   /** The machines that are or were key hosts. */
   readonly keyHosts?: readonly string[];
@@ -236,7 +237,10 @@ function checkedPlace(fact: Fact & { readonly fact: 'place' }, known: KnownNames
   return { effectiveFact: there, because: `${fact.place} is still where it was` };
 }
 
-/** Checks a share. If no quorum is declared, one share may be enough, so it counts as the whole secret. */
+/**
+ * Checks a share of a split secret. If no quorum is declared, one share may be enough, so it counts as the
+ * whole secret.
+ */
 function checkedShare(
   fact: Fact & { readonly fact: 'share' },
   known: KnownNames,
@@ -250,6 +254,7 @@ function checkedShare(
   };
 }
 
+/** A field of a declaration that names something on the server, with the valid names (`all`). */
 interface Named {
   readonly kind: string;
   readonly all: (known: KnownNames) => readonly string[];

@@ -1,6 +1,7 @@
 /**
  * Finds the parties (people, companies and roles) who could have copied a secret in the past, for the custody
- * report (rule 22 in docs/internals/custody-model.md). Each such exposure becomes an `ever` fact.
+ * report (rule 22 in docs/internals/custody-model.md). Each such exposure becomes an `ever` fact, an input of
+ * the report's rules.
  *
  * The source is the history of declarations: the operator's statements about who administers and hosts each
  * machine. That history divides time into access periods. A later declaration changes only later periods,
@@ -25,7 +26,7 @@ import { People } from './people.ts';
 
 /** A time span in which the declarations did not change, with the parties that had access. */
 export interface AccessPeriod {
-  /** Milliseconds since the epoch. */
+  /** The start, in milliseconds since the epoch. `to` is undefined for the current period. */
   readonly from: number;
   readonly to: number | undefined;
   readonly people: People;
@@ -41,8 +42,8 @@ export interface AccessPeriod {
   /** The parties of each key host, by host name, including an assumed hosting company. */
   readonly keyHosts: ReadonlyMap<string, MachineAccess>;
   /**
-   * The providers of backups in a bucket, and of the database. If the period declares none, the next
-   * declaration applies, or else the placeholder.
+   * The providers of backups in a bucket, and of the database. If none was declared in this period, the next
+   * declared provider is used, or else a placeholder.
    */
   readonly storageProviders: Readonly<Record<'bucket' | 'database', readonly string[]>>;
 }
@@ -107,7 +108,9 @@ export function accessToHsmHost(
 /** The checked declarations of one entry in the history. */
 interface Declarations {
   readonly from: number;
-  /** The machines of the server. The first is the one that the name `this` stood for. */
+  /**
+   * The machines of the server. The first is the machine that a declaration meant by the host name `this`.
+   */
   readonly servers: readonly [ServerHost, ...ServerHost[]];
   readonly facts: readonly Fact[];
   readonly atWorst: readonly Fact[];
@@ -115,7 +118,8 @@ interface Declarations {
 type ServerHost = Pick<DeclaredSince, 'host' | 'user'>;
 
 function checkEntry({ from, facts, host, user }: DeclaredSince, known: KnownNames): Declarations {
-  // Nodes record no host with their declarations, so every host that ever had a node counts.
+  // The nodes of a high-availability cluster record no host with their declarations, so every host that ever
+  // had a node counts.
   const ever = host === THIS ? (known.nodes?.ever ?? []) : [];
   const [own = { host, user }, ...others] = ever;
   const namesAtThatTime = {
@@ -186,8 +190,9 @@ export function accessPeriodsOf(
 }
 
 /**
- * Returns the companies that count as the provider of a machine whose provider is still not declared. They
- * are the same as in `hostingFacts` in ownership.ts, which explains the condition.
+ * Returns the companies that count as the provider of a machine whose provider is still not declared. The
+ * list is empty while neither a jurisdiction nor self-hosting is declared, because an assumed company would
+ * then change no answer. `hostingFacts` in ownership.ts assumes the same companies.
  */
 function assumedProviders(present: People): readonly string[] {
   if (present.each('law').length === 0 && present.each('selfhosted').length === 0) return [];

@@ -1,8 +1,8 @@
 /**
- * Custody facts about the past: parties (people, companies and roles) that are no longer declared, and
- * jurisdictions (`law`) that no longer apply to a party. They still count, because a secret that was copied
- * cannot be taken back. An "exposure" (an `ever` fact) records that a party could have copied a secret in a
- * period.
+ * Produces the custody report's facts (the input of its rules) about the past: parties (people, companies and
+ * roles) that the operator no longer declares, and jurisdictions (`law`) that no longer apply to a party.
+ * They still count, because a secret that was copied cannot be taken back. An "exposure" (an `ever` fact)
+ * records that a party could have copied a secret in a period.
  */
 
 import { recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
@@ -31,7 +31,8 @@ const isServerRole = (party: string): boolean => SERVER_ROLES.some((role) => rol
  * secret, such as the seal, still counts as having it, because it cannot be proved that no copy is left. The
  * same applies to shares and earlier quorums: splitting a secret again does not invalidate its old shares.
  *
- * @param suppliers The former suppliers of token issuers' keys. They are no longer declared, although `facts`
+ * @param suppliers The former suppliers of the signing keys of OIDC issuers. They are no longer declared,
+ * although `facts`
  *   may name them as holders of sessions.
  */
 export function formerFacts(
@@ -90,7 +91,7 @@ export function earlierJurisdictionFacts(
   return factsOfKind(facts, 'party').flatMap((described) => {
     const laws = presentJurisdictions.get(described.party);
     const exposed = exposures.get(described.party);
-    // A party without a jurisdiction is already subject to all of them.
+    // A party without a jurisdiction is already subject to every jurisdiction.
     if (laws === undefined || exposed === undefined || described.kind === TENANT) return [];
     // The first declaration of a jurisdiction also applies to the periods before it.
     const declared = fillFromNext(
@@ -156,7 +157,7 @@ export function earlierOperatorFacts(
     if (owner !== TENANT || periods.length === 0) return [];
     const exposures = during(accessPeriods, wasCustomer, exposed.get(name) ?? []);
     if (exposures.length === 0) return [];
-    // If no jurisdiction was declared in that time, the party is subject to all of them.
+    // If no jurisdiction was declared in that time, the party is subject to every jurisdiction.
     const laws = new Map(
       periods.flatMap(({ people }) => jurisdictionsOf(people, name).map((each) => [each.law, each])),
     );
@@ -170,7 +171,7 @@ export function earlierOperatorFacts(
 
 /**
  * Returns the valid jurisdictions that were declared for a party. The operator's people inherit the
- * operator's.
+ * operator's jurisdictions.
  */
 function jurisdictionsOf(people: People, party: string): readonly FactOf<'law'>[] {
   const declaredFor = (name: string) =>

@@ -1,6 +1,7 @@
 /**
  * Lists the hosts, users, processes, storage places and secrets that exist on this server. The operator's
- * declarations for the custody report may refer only to these: see docs/reference/declared-facts.md, "Names".
+ * declarations (statements for the custody report, such as who can read a backup) may refer only to these
+ * names: see docs/reference/declared-facts.md, "Names".
  */
 
 import {
@@ -33,10 +34,12 @@ interface Inventory {
   readonly backups: readonly KnownBackup[];
   readonly domainKeys: readonly number[];
   readonly accounts: readonly { readonly id: string; readonly name: string }[];
-  /** The row IDs of all SSE-S3 root keys. */
+  /** The database row IDs of all SSE-S3 root keys. */
   readonly s3Roots: readonly string[];
+  /** The names of the people who approve sensitive operations. */
   readonly custodians: readonly string[];
   readonly hsms: Names;
+  /** The people and companies that earlier declarations have named. */
   readonly earlierParties: readonly string[];
 }
 

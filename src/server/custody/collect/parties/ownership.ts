@@ -1,13 +1,14 @@
 /**
- * Applies the declared deployment to the custody facts about one key or bucket (the "subject"). It determines
- * which parties (people, companies and roles) work for the data's owner, who hosts each machine, and which
- * jurisdiction (`law`) each party is subject to. It runs last, so that it covers every party and machine that
- * other collectors add.
+ * Applies the deployment that the operator has declared to the facts (the input of the custody report's
+ * rules) about one key or bucket (the "subject"). It determines which parties (people, companies and roles)
+ * work for the data's owner, who hosts each machine, and which jurisdiction (`law`) each party is subject to.
+ * It runs last, so that it covers every party and machine that other collectors add.
  *
  * Only a declaration narrows a party's jurisdictions. A party inherits those of the operator or the owner
- * only if it is known to work for them, as custodians and the holders of a quorum's shares do. But a token or
- * a program that unseals the server may belong to another company. So its holders stay subject to every
- * jurisdiction until one is declared for them, and so do parties of unknown owner or role.
+ * only if it is known to work for them, as custodians and the holders of a quorum's shares do. But a PKCS#11
+ * token or a program that unseals the server may belong to another company. So its holders stay subject to
+ * every jurisdiction until their jurisdiction is declared. The same holds for parties of unknown owner or
+ * role.
  */
 
 import { assumed, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -33,7 +34,7 @@ import type { People } from './people.ts';
 export interface Owners {
   /** The accounts of the subject and of its keys. */
   readonly accounts: readonly Pick<Account, 'id' | 'name' | 'laws'>[];
-  /** The parties that stand for them. */
+  /** The parties that stand for the owners of these accounts. */
   readonly tenants: readonly string[];
 }
 
@@ -166,7 +167,8 @@ function hostingFacts(facts: readonly Fact[], { people, machine }: Context): rea
     yours.includes(party) ? host : [],
   );
   const known = [
-    // A declaration about an unknown machine, such as the one before a move, says nothing about the server's.
+    // A declaration about an unknown machine, such as the one before a move, says nothing about the server's
+    // machine.
     ...people.each('provider'),
     ...factsOfKind(facts, 'provider').filter(({ host }) => host !== machine.host),
   ];
@@ -191,8 +193,8 @@ function hostingFacts(facts: readonly Fact[], { people, machine }: Context): rea
 }
 
 /**
- * Replaces the jurisdictions of the groups `operator` and `owner` with facts that give them to the groups'
- * members.
+ * Gives the jurisdictions that are declared for the groups `operator` and `owner` to the members of those
+ * groups.
  */
 function withInheritedJurisdictions(
   facts: readonly Fact[],

@@ -1,8 +1,8 @@
 /**
- * Custody facts about the parties of a server: the people, companies and roles that could have access. The
- * operator can declare them by name. Each role without a declared party gets a placeholder that is named
- * after the role, so that no path to the data is missed. The role `keeper` holds the seal, and `build`
- * chooses the software.
+ * Produces the custody report's facts (statements such as "Ann is root on this host") about the parties of a
+ * server: the people, companies and roles that could have access. The operator can declare them by name. Each
+ * role without a declared party gets a placeholder that is named after the role, so that no path to the data
+ * is missed. The role `keeper` holds the seal, and `build` chooses the software.
  */
 
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -48,7 +48,7 @@ export class People {
     return factsOfKind(this.#declared, name);
   }
 
-  /** Every party that a declaration describes, or gives something to, other than a placeholder. */
+  /** Every party that a declaration describes, or gives any access to, other than a placeholder. */
   get named(): readonly string[] {
     const isPlaceholder = (name: string) => partyKinds.some((kind) => kind === name) && !this.owner(name);
     this.#named ??= partiesIn(
@@ -65,7 +65,7 @@ export class People {
 
   /**
    * The parties who can act as the server's user. That includes staff, because only that user can open the
-   * operator's socket, unless they are declared as `confined` to the `lockholm` command.
+   * operator's socket. Staff who are declared as `confined` to the `lockholm` command are the exception.
    */
   get serversUser(): readonly string[] {
     return [...this.of('service-account'), ...this.#unconfinedStaff];
@@ -109,8 +109,8 @@ export class People {
 
   /**
    * Returns the party that owns an account. That is the tenant declared under the account's id or name.
-   * Failing that, it is the only declared tenant, unless that one is named after another account. Otherwise
-   * it is a placeholder.
+   * Failing that, it is the only declared tenant, unless that tenant is named after another account.
+   * Otherwise it is a placeholder.
    */
   tenantOf(account: string, accountName: string): string {
     const tenants = this.each('party').filter(({ kind, owner }) => kind === 'tenant' && owner === TENANT);
@@ -159,7 +159,7 @@ export const tenantPartyFacts = (people: People, kind: PartyKind): readonly Fact
 
 /**
  * Returns who controls these processes from their next start: the host's root users, and those who choose
- * releases and dependencies. If only the tenant is root on the host, a release needs its consent.
+ * releases and dependencies. If only the tenant is root on the host, a release needs the tenant's consent.
  */
 export function buildFacts(people: People, host: string, processes: readonly string[]): readonly Fact[] {
   const known = new Set(people.each('chooses').map(({ process }) => process));

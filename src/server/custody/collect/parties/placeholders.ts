@@ -9,6 +9,9 @@ import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
 import { ANYBODY, HIDDEN_ACCOUNT, issuerOfParty } from '../../../../custody/names.ts';
 import { UNNAMED } from './people.ts';
 
+/**
+ * The prefix for the assumed hosting provider of a machine that once had HSMs. The machine's name follows it.
+ */
 export const FORMER_HOST_PREFIX = 'the hosting company of ';
 /**
  * The suffix for a hosting provider that a tenant declares. It keeps the tenant from changing the
@@ -33,14 +36,14 @@ export const isPlaceholder = (name: string): boolean =>
   [TENANTS_HOST_SUFFIX, ORDER_SUFFIX].some((suffix) => name.endsWith(suffix));
 
 /**
- * Whether a party can have a jurisdiction. Names that stand for an open set of callers cannot, and are
- * subject to every jurisdiction.
+ * Whether a party can have a jurisdiction. A name that stands for an open set of callers, such as `anybody`,
+ * has no jurisdiction of its own, and is subject to every jurisdiction.
  */
 export const canHaveJurisdiction = (party: string): boolean =>
   ![ANYBODY, 'any account', HIDDEN_ACCOUNT].includes(party) && !party.startsWith(UNNAMED);
 
 /**
- * Returns the token issuers that no company is declared to run. If `among` is given, only those parties are
+ * Returns the OIDC issuers that no company is declared to run. If `among` is given, only those parties are
  * considered.
  */
 export const undeclaredIssuers = (facts: readonly Fact[], among?: readonly string[]): readonly string[] =>

@@ -1,7 +1,7 @@
 /**
- * Custody facts about bucket keys. A bucket key encrypts the headers and metadata of a bucket's objects,
- * whatever key protects their content. It is wrapped under the account's SSE-S3 root key, and the API process
- * caches it in plaintext after use.
+ * Describes bucket keys for the custody report, as facts that its rules take as input. A bucket key encrypts
+ * the headers and metadata of a bucket's objects, whatever key protects their content. It is wrapped under
+ * the account's SSE-S3 root key, and the API process caches it in plaintext after use.
  */
 
 import type { AccountId } from '../../../../base/ids.ts';
@@ -20,7 +20,7 @@ export interface BucketKeyOf {
   readonly bucket: StoredBucket;
 }
 
-/** Returns a bucket's wrapped key, with the account whose S3 root unwraps it. */
+/** Returns a bucket's wrapped key, with the account whose SSE-S3 root key unwraps it. */
 export const bucketKeyOf = (bucket: StoredBucket): BucketKeyOf => ({
   account: bucket.value.account,
   wrapped: bucket.value.key,

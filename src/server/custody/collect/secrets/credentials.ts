@@ -1,6 +1,6 @@
 /**
- * Custody facts about an account's access keys: which parties (people, companies and roles) have them, and
- * where they are stored in plaintext.
+ * Produces the custody report's facts (the input of its rules) about an account's access keys: which parties
+ * (people, companies and roles) have them, and where they are stored in plaintext.
  */
 import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -29,13 +29,14 @@ export async function activeCredentials(rows: Rows): Promise<readonly Credential
 
 export interface AccountCredentials {
   readonly id: string;
+  /** The name of the account's owner in the report. */
   readonly tenant: string;
   readonly credentials: readonly Credentials[];
 }
 
 /**
- * Returns the facts about the access keys of the account that owns the evaluated data. They are modelled as a
- * single secret.
+ * Returns the facts about the access keys of the account that owns the evaluated data. All its access keys
+ * are modelled as a single secret.
  */
 export function credentialFacts(
   people: People,
@@ -86,7 +87,7 @@ export function otherAccountFacts(
 
 /**
  * Returns facts about where the account's access keys are stored in plaintext. Staff count as holders too,
- * because they can create new ones.
+ * because they can create new access keys.
  */
 function placesOf(
   people: People,

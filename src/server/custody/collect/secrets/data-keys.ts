@@ -11,8 +11,8 @@ import type { Sources } from '../sources.ts';
 import type { KeyHistory } from './key-history.ts';
 
 /**
- * Counts the outputs of each KMS key from the audit log. SSE-S3 root keys are skipped, because they have no
- * events.
+ * Counts the ciphertexts, data keys and plaintexts that each KMS key has returned, from the audit log. SSE-S3
+ * root keys are skipped, because they have no audit events.
  */
 export async function keyOutputsOf(
   sources: Sources,
@@ -25,17 +25,22 @@ export async function keyOutputsOf(
 }
 
 /**
- * Returns a warning if part of the audit log is unreadable. That affects all keys, so the warning names none.
+ * Returns a warning if part of the audit log is unreadable. That affects all keys, so the warning names no
+ * key.
  */
 export async function countWarnings({ keyOutputs }: Pick<Sources, 'keyOutputs'>): Promise<readonly string[]> {
-  // Answers that need no counts must not fail because of a damaged page.
+  // The empty ARN matches no key, and only tests the audit log. Ignore damage, because answers that need no
+  // counts must not fail.
   const outputs = await keyOutputs('').catch(ignoreDamage);
   return outputs?.isIncomplete
     ? ['Part of the audit log could not be read, so keys may have handed out more than is counted here.']
     : [];
 }
 
-/** Returns how many plaintext data keys each principal received from each key. */
+/**
+ * Returns facts for the custody rules that state how many plaintext data keys each principal received from
+ * each key.
+ */
 export const dataKeyFacts = (keyOutputs: ReadonlyMap<string, KeyOutputs>): readonly Fact[] =>
   [...keyOutputs].flatMap(([key, { dataKeys }]) =>
     [...dataKeys].flatMap(([principal, n]) =>

@@ -2,11 +2,11 @@
  * Reads the history of a key for the custody report: each key material, where it came from, and when it was
  * stored.
  *
- * The present row of a key is not enough, because a deleted material may still be in a backup, and a former
- * administrator may have copied it. So the history is built from the key's "lineage": the records of each
- * material's creation, import and deletion, which outlive the key. Keys that are not in KMS, such as SSE-S3
- * root keys, SSE-C keys and keys in HSMs, get a history of the same shape, so that the other collectors can
- * treat all of them alike.
+ * A key's current database row is not enough, because a deleted material may still be in a backup, and a
+ * former administrator may have copied it. So the history is built from the key's "lineage": the records of
+ * each material's creation, import and deletion, which outlive the key. Keys that are not in KMS, such as
+ * SSE-S3 root keys, SSE-C keys and keys in HSMs, get a history of the same shape, so that the other
+ * collectors can treat all of them alike.
  */
 
 import { type AccountId, type AccountRegion, type KeyId, keyArn, type Region } from '../../../../base/ids.ts';
@@ -46,7 +46,8 @@ export interface KeyName {
 }
 
 /**
- * A period during which a material was in the engine and the store. `end` is absent while the period lasts.
+ * A period during which a material was in the engine and the database. `end` is absent while the period
+ * lasts.
  */
 export interface StoragePeriod {
   readonly begin: Moment;
@@ -75,12 +76,18 @@ export interface MaterialHistory {
    * docs/internals/decisions/external-key-stores.md.
    */
   readonly backend: Exclude<BackendName, 'external'> | 'client' | 'volume';
-  /** The material's identifiers in the HSMs that exported it, according to their receipts. */
+  /**
+   * The material's identifiers in the HSMs that exported it, according to their receipts (the HSMs' records
+   * of each export).
+   */
   readonly sourceHsms: readonly HsmMaterialName[];
 }
 
 export interface KeyHistory {
-  /** The key's ARN, the name of an account's S3 root, or the id of a cluster that is used directly. */
+  /**
+   * The key's ARN, the name of an account's SSE-S3 root key, or the ID of an HSM cluster that is used
+   * directly.
+   */
   readonly nameInFacts: string;
   readonly account: AccountId;
   readonly name?: KeyName;
@@ -115,8 +122,8 @@ export async function kmsKeyHistory(rows: Rows, name: KeyName): Promise<KeyHisto
 }
 
 /**
- * Reads a key's lineage. An import without a receipt is matched to a recorded HSM export by the hash of its
- * bytes.
+ * Reads a key's lineage. An import without an HSM's receipt is matched to a recorded HSM export by the hash
+ * of its bytes.
  */
 async function knownLineage(
   rows: Rows,
@@ -216,7 +223,7 @@ function storagePeriodsOf(lineage: readonly LineageRecord[]): readonly StoragePe
   return storagePeriods;
 }
 
-/** Whether the material is currently in the engine and the store. */
+/** Whether the material is currently in the engine and the database. */
 export const isPresent = ({ storagePeriods }: MaterialHistory): boolean => {
   const last = storagePeriods.at(-1);
   return last !== undefined && last.end === undefined;
@@ -235,7 +242,7 @@ export function customerKeyHistory(bucket: string, account: AccountId): KeyHisto
   return { nameInFacts: sseCName(bucket), account, materials: [material] };
 }
 
-/** Returns the history of an account's S3 root, or undefined if it has none yet. */
+/** Returns the history of an account's SSE-S3 root key, or undefined if it has none yet. */
 export async function s3RootHistory(rows: Rows, account: AccountId): Promise<KeyHistory | undefined> {
   const row = await rows.get(s3RootTable, account);
   if (row === undefined) return undefined;

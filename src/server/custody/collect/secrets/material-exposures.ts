@@ -1,7 +1,8 @@
 /**
  * Finds the past exposure of KMS key material that the server's engines hold (rule 22 in
  * docs/internals/custody-model.md): who could have copied the material, or its ciphertext. Each result is an
- * `ever` fact, which names a secret, a party (a person, company or role) and a period.
+ * `ever` fact, an input of the custody report's rules, which names a secret, a party (a person, company or
+ * role) and a period.
  */
 
 import { DAY_MS } from '../../../../base/clock.ts';
@@ -21,9 +22,10 @@ export interface ExposureContext {
 }
 
 /**
- * Returns the `ever` facts of a material. The parties of each machine that had the root key could copy the
- * material. Readers of the database and of backups could copy only its ciphertext, which counts if they or
- * their government can also get the seal. With a key host, the server's parties are such readers.
+ * Returns the `ever` facts of a material. The parties with access to each machine that had the root key could
+ * copy the material. Readers of the database and of backups could copy only its ciphertext, which counts if
+ * they or their government can also get the seal. If the server uses a key host, the parties with access to
+ * the server count only as such readers.
  */
 export function engineExposures(
   context: ExposureContext,
@@ -47,7 +49,10 @@ export function engineExposures(
   ];
 }
 
-/** Returns the parties that could read the database or its backups in an access period. */
+/**
+ * Returns the parties that could read the database or its backups in an access period, a span of time in
+ * which the operator's declarations did not change.
+ */
 export const readersOfStorage = (
   { backups }: ExposureContext,
   { server, people, storageProviders }: AccessPeriod,
@@ -72,7 +77,8 @@ export function untilBackupsExpire(period: StoragePeriod, backups: readonly Know
   if (end === undefined) return period;
   const expiries = backups.map((backup) => {
     if (overlapsBackup(period, backup)) return backup.deleted?.time ?? Infinity;
-    // A backup with a retention may have pruned the material since. It prunes whole days.
+    // A backup with a retention period may have had the material, and pruned it since. Add a day, because
+    // whole days are pruned.
     return backup.days === undefined ? 0 : end.time + (backup.days + 1) * DAY_MS;
   });
   const time = expiries.reduce((latest, each) => Math.max(latest, each), end.time);

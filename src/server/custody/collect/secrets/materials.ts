@@ -1,6 +1,7 @@
 /**
- * Custody facts about key material: where it came from, which files and processes have it, and whether it has
- * been destroyed. The custody rules derive from these facts who can obtain the material.
+ * Produces facts (simple statements about the system) on key material: where it came from, which files and
+ * processes have it, and whether it has been destroyed. The custody rules derive from these facts who can
+ * obtain the material.
  */
 
 import type { AccountId } from '../../../../base/ids.ts';
@@ -19,9 +20,12 @@ export interface MaterialContext extends ExposureContext {
   /** Returns the party that owns an account. */
   readonly tenantOf: (account: AccountId) => string;
   readonly domainKeys: readonly number[];
-  /** Whether deleted material is still to be erased from the store. */
+  /** Whether deleted material is still to be erased from the database's files. */
   readonly erasurePending: boolean;
-  /** Whether the material with this lineage id comes from one of this server's clusters. */
+  /**
+   * Whether the material with this lineage ID (which all its copies in HSMs share) comes from one of this
+   * server's clusters.
+   */
   readonly knowsHsm: (lineage: string) => boolean;
   /** Whether any key currently has the material, including related keys in other Regions. */
   readonly isHeld: (materialId: string) => boolean;
@@ -62,8 +66,8 @@ export const materialFacts = (context: MaterialContext, key: KeyHistory): readon
   ]);
 
 /**
- * Returns the facts about the material's origin. A single untraced import or export makes the origin
- * `outside`.
+ * Returns the facts about the material's origin. The origin is `outside`, which means that an unknown person
+ * may have a copy, if any import or export cannot be traced.
  */
 function originFacts(context: MaterialContext, key: KeyHistory, material: MaterialHistory): readonly Fact[] {
   const { knowsHsm, mayHaveUnknownExports, findUntracedExport } = context;
@@ -110,6 +114,7 @@ const importerFacts = (
         material,
       });
 
+/** Whether an import is traced, by an HSM's receipt, to a cluster of this server. */
 const isReceipted = ({ arrival }: LineageRecord, knowsHsm: (lineage: string) => boolean): boolean =>
   arrival?.from !== undefined && knowsHsm(arrival.from.lineage);
 
@@ -159,8 +164,8 @@ const inMemory = (machine: Machine, key: KeyHistory, id: string): readonly Fact[
   );
 
 /**
- * Returns the `destroyed` fact of a deleted material. There is none until the material is erased from the
- * store's files, or while a related key has it.
+ * Returns the `destroyed` fact of a deleted material. The fact is omitted until the material is erased from
+ * the database's files, and while a related key still has it.
  */
 function destructionFacts(
   { erasurePending, isHeld }: MaterialContext,

@@ -1,7 +1,8 @@
 /**
- * Generates custody facts for the server's own secrets, such as domain keys, session keys and access keys:
- * where each is stored, which process has it in memory, and who could once have copied it.
- * ../../records/inventory.ts lists the kinds of secret that are tracked.
+ * Generates the custody report's facts (the input of its rules) for the server's own secrets, such as domain
+ * keys (which encrypt stored key material), session keys and access keys: where each is stored, which process
+ * has it in memory, and who could once have copied it. ../../records/inventory.ts lists the kinds of secret
+ * that are tracked.
  */
 
 import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -43,6 +44,7 @@ interface SecretSources {
 
 const since = (time: number): readonly StoragePeriod[] => [{ begin: { time, entry: '' } }];
 
+/** For each kind of secret, a function that finds the secrets of that kind. */
 const finders: Readonly<
   Record<TrackedKind, (sources: SecretSources) => readonly Omit<StoredSecret, 'kind'>[]>
 > = {

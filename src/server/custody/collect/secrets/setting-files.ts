@@ -1,7 +1,7 @@
 /**
- * Custody facts about the secrets in files that the configuration names, such as the database password: who
- * can read each file, and what access its secret gives. server/operator/custody/setting-files.ts maps
- * settings to these secrets.
+ * Produces the facts (inputs of the custody report's rules) about the secrets in files that the configuration
+ * names, such as the database password: who can read each file, and what access its secret gives.
+ * server/operator/custody/setting-files.ts maps settings to these secrets.
  */
 
 import { enforced, withBasis } from '../../../../custody/basis.ts';
@@ -37,7 +37,7 @@ type DescribeSecret = (
   readonly inFile: readonly string[];
 };
 
-/** Returns the place that stands for the secret's file. */
+/** Returns the name of the storage place that stands for the secret's file in the facts. */
 export const placeOfSecret = (secret: FileSecret): string => `settings-file:${secret}`;
 
 const credential = (secret: string, facts: readonly FactWithoutBasis[]): ReturnType<DescribeSecret> =>
@@ -45,6 +45,7 @@ const credential = (secret: string, facts: readonly FactWithoutBasis[]): ReturnT
     ? { facts, inFile: [] }
     : { facts: [...facts, { fact: 'mem', process: API_PROCESS, secret }], inFile: [secret] };
 
+/** Describes a secret that gives read access to the backups that `isOpened` selects. */
 const opening =
   (isOpened: (group: BackupGroup) => boolean): DescribeSecret =>
   ({ backups }, secret) =>
@@ -84,7 +85,8 @@ const describers: Readonly<Record<FileSecret, DescribeSecret>> = {
       .map(({ party }) => ({ fact: 'reader', party, place: placeOfSecret(secret) })),
     inFile: presentKeyHosts(machine).length > 0 ? [secret] : [],
   }),
-  // The file is not compared with the keys, so it may have any material that was imported without a receipt.
+  // The file is not compared with the keys, so it may have any material that was imported without an HSM's
+  // receipt.
   'init-material': ({ machine, keys }) => ({
     facts: [],
     inFile: (machine.settingSecrets?.includes('init-material') ? keys : [])

@@ -1,7 +1,8 @@
 /**
  * Determines what an attacker has after the operator has reported the theft of the server's seal and data:
- * which key materials, access keys, disks and HSM clusters. The custody answers (theft.ts) and the list of
- * remaining recovery steps (../../theft/remaining.ts) both use this class, so that they cannot disagree.
+ * which key materials, access keys, volumes, snapshots and HSM clusters. The custody answers (theft.ts) and
+ * the list of remaining recovery steps (../../theft/remaining.ts) both use this class, so that they cannot
+ * disagree.
  */
 
 import type { AccountId } from '../../../../base/ids.ts';
@@ -109,7 +110,8 @@ export class Stolen {
     const hsms = [...(inHsm ? [inHsm] : []), ...sourceHsms];
     if (hsms.some(({ clusterId }) => this.clusters.some((cluster) => cluster.id === clusterId))) return true;
     if (backend !== 'engine') return false;
-    // The lineage of a replica begins later than its material.
+    // Use the earlier of the two times, because a replica key's history begins after its material was
+    // created.
     const created = record?.materials.find((each) => each.id === id)?.created ?? Infinity;
     const since = Math.min(created, storagePeriods[0]?.begin.time ?? Infinity);
     const isImported = material.lineage.some(({ event }) => event === 'imported');
@@ -118,8 +120,8 @@ export class Stolen {
 
   /**
    * Whether the thief has a material, from this key or from any copy that the custody answers count
-   * (../copies/related.ts). Returns false for a key that the viewer cannot see, which its owner's report
-   * covers.
+   * (../copies/related.ts). Returns false for a key that the viewer cannot see. The report for that key's
+   * owner covers it.
    */
   async hasMaterialOf(key: KeyHistory | undefined, id: string): Promise<boolean> {
     const material = key?.materials.find((each) => each.id === id);
@@ -155,6 +157,10 @@ export function theftWarnings(stolen: Stolen | undefined): readonly string[] {
   ];
 }
 
+/**
+ * Whether the stolen seal decrypts the files of the HSM cluster, because the cluster could unlock
+ * automatically.
+ */
 function opensCluster(theft: Theft, { family, start, wasUnattended, elsewhere }: ClusterRecord): boolean {
   const isUnderSeal = (start === 'unattended' || wasUnattended === true) && elsewhere === undefined;
   const isOld = theft.rotated === undefined || theft.families?.includes(family) === true;

@@ -1,7 +1,8 @@
 /**
- * Custody facts about the attacker in a reported theft of the server's seal and data. Unlike the report's
- * hypothetical attackers, this one is real, and keeps what it took. It is assumed to be able to obtain the
- * stored files again, so each secret that it has counts as access to the data under that secret.
+ * Produces the custody report's facts (the input of its rules) about the attacker in a reported theft of the
+ * server's seal and data. Unlike the report's hypothetical attackers, this one is real, and keeps what it
+ * took. It is assumed to be able to obtain the stored files again, so each secret that it has counts as
+ * access to the data under that secret.
  */
 
 import { recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
@@ -18,7 +19,9 @@ import type { AccountCredentials } from './credentials.ts';
 import type { StoredSecret } from './secrets.ts';
 import type { Stolen } from './stolen.ts';
 
-/** Stands for the keys of single objects and volumes that the thief has, whatever protects them now. */
+/**
+ * Stands for the data keys of objects and volumes that the thief has, whichever KMS key protects them now.
+ */
 const STOLEN_DATA_KEY = 'stolen-data-key';
 
 interface TheftContext {
@@ -32,6 +35,10 @@ interface TheftContext {
 }
 
 const keeps = (secret: string): FactWithoutBasis => ({ fact: 'keeper', party: PAST_THIEF, secret });
+/**
+ * Returns a fact that limits the answer about the thief to "Not known" at best, with the reason and the step
+ * that resolves it.
+ */
 const doubt = (because: string, settle: string): FactWithoutBasis => ({
   fact: 'unproven',
   party: PAST_THIEF,
@@ -62,15 +69,15 @@ export async function theftFacts(stolen: Stolen, context: TheftContext): Promise
 }
 
 /**
- * Returns the facts about an account's stolen credentials. `id` may also stand for an issuer, the callers of
- * XKS proxies, or accounts that the viewer cannot see.
+ * Returns the facts about an account's stolen credentials. `id` may also stand for an OIDC issuer, the
+ * callers of XKS proxies, or accounts that the viewer cannot see.
  */
 function credentialFacts(
   stolen: Stolen,
   { id, credentials }: AccountCredentials,
 ): readonly FactWithoutBasis[] {
   if (stolen.isKnown(id)) return stolen.canActIn(id) ? [keeps(credentialName(id))] : [];
-  // The server has only an issuer's public keys, and refuses the tokens from before the rotation.
+  // The server has only an issuer's public keys, and refuses the tokens from before the seal was rotated.
   if (issuerOfParty(id) !== undefined) return [];
   if (credentials.length === 0) return [doubt('may have the access keys of another account', ASK_OPERATOR)];
   const isStolen = credentials.some(({ account, created }) => created < stolen.accessEnded(account));
