@@ -8,8 +8,8 @@
  * 1. Open a `Collector`, which reads the data that all subjects share.
  * 2. Look up the subject by its name (subjects/).
  * 3. Collect the facts (statements such as "this person is root on that host") about it, including those
- * about copies of its data (ask/evidence.ts). 4. Evaluate the facts, and give each actor an answer level
- * (rate/level-rater.ts).
+ *    about copies of its data (ask/evidence.ts).
+ * 4. Evaluate the facts, and give each actor an answer level (rate/level-rater.ts).
  *
  * A server can have thousands of keys, so the full report comes in pages. Within a page, subjects with
  * equivalent facts are evaluated only once. Facts are not cached between calls, with one exception: the next
