@@ -2,8 +2,8 @@
  * Prevents a copy of a data folder from writing to the backup repository while the original server is
  * stopped.
  *
- * Such a copy has the state of every recovery point, so its history looks exactly like that of a folder that
- * was moved. The difference is that a move leaves nothing behind. So each point records the path of its data
+ * Such a copy is up to date with the repository, so it looks exactly like a folder that was moved. The
+ * difference is that a move leaves nothing behind. So each recovery point records the path of its data
  * folder. A server that starts under another path checks whether the original is still there.
  */
 import { readFile, stat } from 'node:fs/promises';
@@ -22,7 +22,8 @@ export async function refuseCopiedFolder(
   { folder, timeline, time }: RecoveryPoint,
   source: Pick<BackupSource, 'data' | 'writer' | 'timeline'>,
 ): Promise<void> {
-  // A restored server has another timeline, and was promoted on purpose.
+  // A timeline is the history since the last restore. A restored server has another timeline, and the
+  // operator has chosen to let it write.
   if (folder === undefined || folder === source.data || timeline !== source.timeline()) return;
   // A folder that cannot be read proves nothing, and must not stop a server that was moved.
   if (!(await hasOriginal(folder, time, source).catch(() => false))) return;
@@ -42,8 +43,8 @@ async function hasOriginal(
   const own = await stat(storePath(data), { bigint: true });
   const other = await stat(storePath(folder), { bigint: true });
   if (own.dev === other.dev && own.ino === other.ino) return false;
-  // The sandbox shows only the file's age. A server set up there after a move is newer than the recovery
-  // point.
+  // The sandbox may hide the other folder's `node` file, except for its age. A server that was set up there
+  // after a move is newer than the recovery point.
   if (await isRefusedBySandbox(nodePath(folder))) return (await stat(nodePath(folder))).mtimeMs <= pointTime;
   return (await readFile(nodePath(folder), 'utf8')).trim() === writer;
 }

@@ -15,7 +15,9 @@ export interface BackupDeployment {
   snapshotOwner(node: string): string | undefined;
   /** Whether another API process may be writing an on-demand backup. */
   isSnapshotRunningElsewhere(rows: Rows): Promise<boolean>;
-  /** Calls `recover`, which records interrupted on-demand backups, whenever a crash may have left one. */
+  /**
+   * Calls `recover` whenever a crash may have interrupted an on-demand backup, so that its record is updated.
+   */
   recoverSnapshots(
     recover: () => Promise<void>,
     apiProcess: { readonly leader: Leader; readonly closing: AsyncDisposableStack },
@@ -27,15 +29,18 @@ export interface BackupDeployment {
    */
   isHeld(data: string): boolean;
   /**
-   * Records recovery mode, so that `isHeld` returns true. Nodes store that state in their database instead.
-   * See `storeRecoveryMode` in stored-recovery-mode.ts.
+   * Records recovery mode, so that `isHeld` returns true. A single server writes a file
+   * (stored-recovery-mode.ts). Nodes store that state in their database instead.
    */
   hold(data: string, time: number): void;
   /** Whether a failover has lost the recovery point with this hash, and that loss was recorded. */
   isRecordedLoss(rows: Rows, hash: string): Promise<boolean>;
   /** Returns the repository that the leader last reported, and when, in milliseconds since the epoch. */
   leaderProgress(rows: Rows): Promise<{ readonly path: string | null; readonly time: number } | undefined>;
-  /** Whether another API process can promote the server, or resume an account, while this one starts. */
+  /**
+   * Whether another API process can promote a restored server to production, or resume an account, while this
+   * one starts.
+   */
   readonly othersMayPromote: boolean;
 
   /** Whether the disk of the data is so full that deleted content must not wait for the backup. */
@@ -43,13 +48,13 @@ export interface BackupDeployment {
   /** Whether the loss of one disk would take both the data and the repository at `path`. */
   sharesDiskWithData(path: string, data: string): boolean;
   /**
-   * Whether content that is not in a bucket is in this server's own data folder, where no successor can
-   * depend on it.
+   * Whether objects outside a bucket are in this server's own data folder, so that a server that takes over
+   * cannot depend on those files.
    */
   readonly hasOwnContent: boolean;
-  /** Whether the bundles of the log's tree are files in the data folder. */
+  /** Whether the stored hashes (tiles) of the audit log's Merkle tree are files in the data folder. */
   readonly hasTileFiles: boolean;
-  /** Returns the folder that a recovery point names as its origin, if the data is in one. */
+  /** Returns the data folder to record in a recovery point, or undefined if the data is not in a folder. */
   pointFolder(data: string): string | undefined;
 
   /** How long the caller of a change that is already in force waits for the backup, in milliseconds. */
@@ -57,10 +62,13 @@ export interface BackupDeployment {
   /** How long a recovery point may make no progress before the repository counts as down, in milliseconds. */
   readonly idleMs: number;
   /**
-   * Whether a stop of this API process also ends the writes to volumes and HSMs, because no other serves
-   * them.
+   * Whether a stop of this API process also ends the writes to volumes and HSMs, because no other API process
+   * serves them.
    */
   readonly stopsClients: boolean;
-  /** Whether an API process without a repository takes part in hand-overs, because another may have one. */
+  /**
+   * Whether an API process without a repository takes part in a hand-over to a successor, because another API
+   * process may have a repository.
+   */
   readonly handsOverWithoutRepository: boolean;
 }

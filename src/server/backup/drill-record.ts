@@ -8,7 +8,7 @@ import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-f
 
 /**
  * The numbers of items by outcome and kind, such as `read: { volumes: 2 }`, and the bytes of content that
- * were read.
+ * were read. `unproved` items are those that a drill cannot try to read.
  */
 export interface DrillCounts extends Record<'read' | 'damaged' | 'unproved', Record<string, number>> {
   bytes: number;
@@ -21,7 +21,7 @@ export interface DrillRecord {
   readonly passed: boolean;
   /** The absolute path or `s3://` URL of the repository. */
   readonly repository: string;
-  /** The absolute path of the seal or copy that the drill used; on a key host, `HOST:/path`. */
+  /** The absolute path of the seal or copy of the seal that the drill used; on a key host, `HOST:/path`. */
   readonly seal: string;
   /** The number of items that a drill cannot try, such as objects under keys in HSMs. */
   readonly unproved: number;

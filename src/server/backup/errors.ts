@@ -67,8 +67,9 @@ export const changedPoints = (): BackupError =>
 /**
  * The repository has a recovery point that this server lacks, so the server may be missing revocations.
  *
- * `isProven` is false if a wrong `--backup` or a forged point would cause the same error. In that case, a
- * single server stays in recovery mode across restarts only if it has custodians.
+ * `isProven` is false if a wrong `--backup` or a forged recovery point would cause the same error. In that
+ * case, a single server stays in recovery mode across restarts only if it has custodians (the people who must
+ * approve sensitive operations).
  */
 export class OutdatedError extends BackupError {
   readonly isProven: boolean;

@@ -21,7 +21,8 @@ export function imageRepository(
   isOnDataDisk: () => boolean,
   refusesInOutage: () => boolean,
 ): ImageRepository {
-  // Tenants can trigger these reads. Run one at a time, so that they cannot slow down the backup.
+  // Accounts can trigger these reads. Run one at a time, so that they cannot slow down the backup. `party` is
+  // the caller whose turn the queue schedules.
   const reads = new FairQueue(1, { open: { max: MAX_OPEN_READS, refusal } });
   return {
     get images() {
@@ -45,8 +46,8 @@ export function imageRepository(
 }
 
 /**
- * Returns `size` bytes of a copy, starting at `at`. It reads the whole copy, because the checksum is at the
- * end.
+ * Returns `size` bytes of the repository file `copy`, starting at `at`. It reads the whole file, because the
+ * checksum is at the end.
  */
 async function readPart(repository: Repository, copy: string, at: number, size: number): Promise<Buffer> {
   const parts: Buffer[] = [];

@@ -18,18 +18,23 @@ export type WatchedBackup = BackupParts &
   Pick<StartContext, 'settings' | 'live' | 'clock'> & { readonly volumeHost: VolumeClient };
 
 interface BackupState {
-  /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */
+  /**
+   * The time up to which changes are backed up, in milliseconds since the epoch, or 0 if there is no backup.
+   */
   readonly backedUp: number;
   readonly volumes: readonly CapturedDisk[];
 }
 
 /**
  * The age at which a backup counts as stale. A repository gets a recovery point every minute, even if nothing
- * changes. A daily snapshot may be two hours late.
+ * changes. A daily on-demand backup (`snapshot`) may be two hours late.
  */
 const STALE_MS = { repository: 3_600_000, snapshot: 26 * 3_600_000 };
 
-/** How long a volume or snapshot may wait for its capture, in milliseconds, given the setting in seconds. */
+/**
+ * Returns how long a volume or EBS snapshot may wait for its capture (the frozen copy that is backed up), in
+ * milliseconds. The argument is in seconds.
+ */
 export const captureGraceMs = (backupVolumeInterval: number): number =>
   backupVolumeInterval * 1000 + STALE_MS.repository;
 

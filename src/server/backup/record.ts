@@ -33,14 +33,17 @@ export interface BackupRecord {
   readonly created: number;
   /** Absent while later states may still be added. */
   readonly completed?: number;
-  /** The domain keys and HSM images in the backup. Absent if the backup is empty. */
+  /**
+   * The domain keys (which encrypt all stored key material) and HSM images (backups of HSM clusters) in the
+   * backup. Absent if the backup is empty.
+   */
   readonly holds?: BackupFacts;
   /** A repository's retention in days, and the number of its oldest recovery point. */
   readonly days?: number;
   readonly firstPoint?: number;
   /**
-   * The latest generation of the seal that has written a recovery point. It is absent before the first
-   * rotation.
+   * The latest generation of the seal that has written a recovery point. Each rotation of the seal begins a
+   * generation. The field is absent before the first rotation.
    */
   readonly seal?: number;
   /**
@@ -72,7 +75,7 @@ export interface BackupFacts {
   readonly domainKeys: readonly number[];
   /** For each HSM cluster with images in the backup, whether the seal can decrypt any of those images. */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
-  /** The same for clusters on other machines, by `<cluster id> <machine id> <target>`. */
+  /** The images of HSM clusters that run on other machines, by `<cluster id> <machine id> <target>`. */
   readonly remoteImages?: Readonly<Record<string, RemoteImages>>;
 }
 
@@ -110,7 +113,7 @@ interface Deletion {
   readonly time: number;
   /** `removed`: Lockholm removed the files. `declared`: an operator declared that no copy is left. */
   readonly how: 'removed' | 'declared';
-  /** The id of its journal entry. */
+  /** The id of the deletion's audit event. */
   readonly eventId: string;
 }
 

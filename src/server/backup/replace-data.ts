@@ -1,5 +1,6 @@
 /**
- * Rolls a single server forward, by replacing its data with a restore of its repository.
+ * Brings a single server whose data was rolled back up to date, by replacing its data with a restore of its
+ * backup repository.
  *
  * `lockholm recover` restores into `recovering/ready`. The next API process swaps that with the current data
  * before it opens anything. Each step is a rename, so after a kill the next start continues the swap. The
@@ -12,7 +13,8 @@ import { replacedPath } from '../../base/files/data-files.ts';
 import { replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
 
 /**
- * Matches the entries of the data folder that are replaced. The seal, certificates, settings and locks stay.
+ * Matches the files and subfolders of the data folder that are replaced. The seal, certificates, settings and
+ * locks stay.
  */
 const STATE =
   /^(?:lockholm\.db.*|node|journal|tiles|objects|volumes|volume-captures|hsm|hsm-.*|unsaved-keys\.json)$/;

@@ -1,11 +1,12 @@
 /**
- * Creates the backup when the API process starts, and connects it with the store, the journal and the
+ * Creates the backup when the API process starts, and connects it with the database, the audit log and the
  * services.
  *
  * A backup reads from almost every part of the server, and those parts must not delete what it has yet to
  * copy. This file collects them into one `BackupSource`, and creates the writers: one for the repository, and
  * one for on-demand backups. In return the server gets `mayRemove`, to ask before it deletes content, and
- * `start`, which rejects if the server is behind its repository.
+ * `start`, which rejects if the server is behind its repository, that is, lacks changes that the repository
+ * has.
  */
 
 import { relative, sep } from 'node:path';
@@ -87,20 +88,21 @@ export interface BoundBackup extends Omit<WatchedBackup, 'goLive'> {
   readonly copies: BackupCopies | undefined;
   /**
    * The leader's job that restores volumes onto a replacement host. It MUST NOT begin before the server is
-   * promoted.
+   * promoted to production, if it was restored.
    */
   readonly fillReplacementHosts: LeaderWork;
   /** Starts the continuous backup. Rejects with BackupError if the server is behind its repository. */
   start(): Promise<void>;
   /** Whether content may be removed, because no backup still has to copy it. */
   mayRemove(): Promise<boolean>;
+  /** Whether the server has been compared with its repository, and is not behind it. */
   isCompared(): Promise<boolean>;
   /**
    * Returns whether the leader uses another repository than this node. This node's calls then do not wait for
    * the backup.
    */
   differsFromLeader(): Promise<boolean>;
-  /** Returns the index from which the repository still needs the journal's entries. */
+  /** Returns the index from which the repository still needs the audit log's entries. */
   neededIndex(): number;
 }
 
@@ -211,7 +213,7 @@ function requireOutside(data: string, path: string): void {
     );
 }
 
-/** Gathers everything that a backup reads. `signal` ends the captures of volumes. */
+/** Gathers everything that a backup reads. `signal` ends the captures (frozen copies) of volumes. */
 function openSource(
   apiProcess: BackupStart,
   signal: AbortSignal,
@@ -261,7 +263,10 @@ function openSource(
   };
 }
 
-/** Returns what the writers of a single server and of a node both need. */
+/**
+ * Returns the dependencies that the backup writer needs both on a single server and in a high-availability
+ * cluster.
+ */
 function writerParts(
   apiProcess: BackupStart,
   source: BackupSource,
@@ -286,6 +291,8 @@ function writerParts(
       standing.refusal = error;
       const hasCustodians = domain.inForce.rulesSerial > 0;
       const isLasting = error instanceof OutdatedError && (error.isProven || hasCustodians);
+      // Store recovery mode if the rollback is proven, or if one operator must not be able to bypass the
+      // custodians' approval.
       if (isLasting) hold(apiProcess, error, standing);
       // The supervisor restarts the API process, which then enters recovery mode, or refuses to start.
       if (standing.isStarted) process.exit(1);
@@ -293,7 +300,7 @@ function writerParts(
   };
 }
 
-/** Creates the writer of the repository, and makes commits and the images of HSMs wait for it. */
+/** Creates the writer of the repository, and makes commits and the backups of HSM clusters wait for it. */
 async function createWriter(apiProcess: BackupStart, parts: WriterParts, path: string): Promise<Backup> {
   const { live, rows, leader, commits, clusters } = apiProcess;
   const { source, bucket } = parts;
@@ -303,7 +310,7 @@ async function createWriter(apiProcess: BackupStart, parts: WriterParts, path: s
   return writer;
 }
 
-/** Prepares the two ways to end with a complete backup: a clean stop, and a hand-over. */
+/** Prepares the two ways to end with a complete backup: a clean stop, and a hand-over to a successor. */
 function prepareStops(apiProcess: BackupStart, continuous: Backup | undefined): CleanStop {
   const { live, log, clock, closing, rows, node, leader, guard, handOver, attachments, deployment } =
     apiProcess;
@@ -317,7 +324,7 @@ function prepareStops(apiProcess: BackupStart, continuous: Backup | undefined): 
   };
   const cleanStop = new CleanStop({ ...draining, stopsClients: deployment.stopsClients });
   closing.defer(() => cleanStop.finish());
-  // A server that has no repository now may have had one when it was handed over.
+  // Follow hand-overs also without a repository, because the server may have had one when it was handed over.
   if (continuous || deployment.handsOverWithoutRepository || handOver.isPaused)
     closing.defer(runHandOvers({ ...draining, clock, rows, node, leader, guard }));
   return cleanStop;

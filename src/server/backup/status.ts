@@ -10,17 +10,23 @@ import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
 import type { Backup } from './write/backup.ts';
 import type { OnDemandBackups, TargetBounds } from './write/on-demand-backups.ts';
 
-/** What the operator's operations on backups use. */
+/** The dependencies of the operator operations on backups. */
 export interface BackupParts {
   readonly rows: Rows;
-  /** The path of the repository in the settings, and its writer. */
+  /** The path of the repository in the settings. */
   readonly path: string | null;
+  /** The writer of the repository. */
   readonly continuous: Backup | undefined;
+  /** The writer of on-demand backups. */
   readonly lone: OnDemandBackups;
   readonly handOver: HandOver;
+  /** Returns the limits on where on-demand backups may be written. */
   readonly onDemandBounds: () => TargetBounds;
   readonly suspension: Suspension;
-  /** Starts the work that a drill must not do (restore/activation.ts). */
+  /**
+   * Starts the work that a restored server must not do until it is promoted to production
+   * (restore/activation.ts).
+   */
   readonly goLive: () => Promise<void>;
 }
 
@@ -61,7 +67,8 @@ export async function backupStatus({
   const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
   const { newest: point, problem, incomplete = 0, shortfall, volumes, space } = continuous?.state ?? {};
   const ids = new Set(disks.map(({ id }) => id));
-  // Prefer the writer's times. The rows cannot show that a volume is unchanged since its capture.
+  // Prefer the writer's times. The database rows cannot show that a volume is unchanged since it was last
+  // backed up.
   const oldest = volumes?.find(([id]) => ids.has(id))?.[1] ?? oldestVolumeCapture(disks);
   const since =
     point === undefined

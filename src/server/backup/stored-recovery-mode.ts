@@ -1,7 +1,8 @@
 /**
- * Persists recovery mode for a single server that was found to be behind its backup repository. Otherwise one
- * operator could configure a new repository, or none, and revoked permissions would work again. Only a
- * restore ends recovery mode, and that needs the approval of the custodians.
+ * Persists recovery mode for a single server that was found to lack changes that its backup repository has. A
+ * server in recovery mode serves no requests. Otherwise one operator could configure a new repository, or
+ * none, and revoked permissions would work again. Only a restore ends recovery mode, and that needs
+ * multi-party approval, if the server requires it.
  */
 import { existsSync, writeFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
@@ -14,8 +15,10 @@ import { BackupError } from './errors.ts';
 import { recoveringPath } from './replace-data.ts';
 import type { PendingRestore } from './restore/pending-restore.ts';
 
+/** How long to wait for the comparison with the repository. */
 const REPOSITORY_MS = 30_000;
 
+/** Whether the server is in recovery mode. */
 export const isHeld = (data: string): boolean => existsSync(recoveryModePath(data));
 
 /**

@@ -37,10 +37,11 @@ export async function verifyCiphertext(client: ObjectStore, progress?: Progress)
     progress,
   );
   if (identity === undefined) damage.push(missingFile(IDENTITY_FILE).message);
+  // The sixth part between quotation marks is the repository's id.
   else if (identity.toString() !== identityText(identity.toString().split('"')[5] ?? ''))
     damage.push(`${IDENTITY_FILE} is damaged`);
-  // List the recovery points before reading the start marker. A server that is pruning writes the marker
-  // first, so the points that it removes do not look like gaps.
+  // List the recovery points before reading the start marker, the file that names the oldest retained point.
+  // A server that is pruning writes the marker first, so the points that it removes do not look like gaps.
   const listed = (await listRecoveryPoints(keys, 1)).map(pointNumberOf);
   const first = await firstRetained(keys);
   const numbers = listed.filter((number) => number >= first);
@@ -67,6 +68,7 @@ export async function verifyBucket(
   const outlineOf = (name: string) => openOutline(repository, name).catch(ignoreDamage);
   const newest = await outlineOf(names.at(-1) ?? pointName(1));
   if (newest !== undefined) throw needsOtherSeal(newest);
+  // The number of the first recovery point that this seal can decrypt.
   let own = 1;
   for (const name of cipher.generation > 1 ? names : []) {
     if (((await outlineOf(name))?.summary.seal ?? Infinity) >= cipher.generation) break;

@@ -74,9 +74,13 @@ export async function verifyRepository(repository: Repository, from = 1): Promis
   }
 }
 
-/** This many copies are checked as they are found. The names of further ones wait in a temporary file. */
+/**
+ * This many copies (files with objects or volume blocks) are checked as they are found. The names of further
+ * copies wait in a temporary file.
+ */
 const MAX_CHECKED = 100_000;
 
+/** One pass over a repository, which collects the damage, losses and notices. */
 class Verification implements AsyncDisposable {
   readonly #repository: Repository;
   readonly #damage: string[] = [];
@@ -86,6 +90,7 @@ class Verification implements AsyncDisposable {
   #unchecked: SpillFile | undefined;
   /** The content that the last snapshot and the recovery points after it report as lost. */
   #lost: string[] = [];
+  /** Whether the repository has backups of volumes. */
   #hasCaptures = false;
   /**
    * Pruning has removed the content that only recovery points before this number need (write/superseded.ts).
@@ -130,6 +135,7 @@ class Verification implements AsyncDisposable {
       losses.push(
         `the recovery points before ${pointName(this.#thinned)} are incomplete, because pruning has removed content: finish it with lockholm backup prune --now`,
       );
+    // If the server has stopped writing, the content that it has not copied yet is lost.
     if (Date.now() - (head?.time ?? 0) > ABANDONED_MS) losses.push(...this.#notices.splice(0));
     return {
       points: names.length,
@@ -155,7 +161,7 @@ class Verification implements AsyncDisposable {
     await this.#checkContent(point, pending);
     const name = snapshotName(summary);
     // Skip a snapshot that was never written, unless a recovery point depends on it. If its content index
-    // exists, the snapshot was written, and so must exist too.
+    // (the list of its objects and files) exists, the snapshot was written, and so must exist too.
     const traces = [name, numberedName('content', summary.number, `${summary.id}-all`)];
     const sizes = await Promise.all(traces.map((each) => this.#repository.size(each)));
     if (summary.hasChanges && summary.number > first && sizes.every((size) => size === undefined)) return;

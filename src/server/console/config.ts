@@ -3,7 +3,7 @@
  * NOT contain a secret.
  */
 export interface ConsoleConfig {
-  /** Empty if every Region is served. */
+  /** The Regions that the server serves. Empty if it serves every Region. */
   readonly regions: readonly string[];
   /** Present if users can sign in by OpenID Connect. */
   readonly oidc?: OidcConfig;
@@ -17,6 +17,6 @@ export interface ConsoleConfig {
 export interface OidcConfig {
   readonly issuer: string;
   readonly clientId: string;
-  /** The account whose roles people are offered. */
+  /** The account whose roles users can choose from. */
   readonly account: string;
 }

@@ -26,6 +26,7 @@ const notServed = (what: string): ServiceError =>
  * render, decompress or cache the content.
  */
 function asDownload({ headers = [], ...reply }: Reply): Reply {
+  // Keep only Content-Range. `headers` is a flat list of names and values.
   const range = headers.filter((_, i) => headers[i - (i % 2)]?.toLowerCase() === 'content-range');
   return {
     ...reply,
@@ -35,8 +36,8 @@ function asDownload({ headers = [], ...reply }: Reply): Reply {
 }
 
 /**
- * Returns protocols that serve only the operations in each service's `inConsole`, and allow no cross-origin
- * requests.
+ * Returns protocols that serve only the operations that each service lists in `inConsole`, and allow no
+ * cross-origin requests. `sessions` authenticates the requests of console sessions.
  */
 export function consoleProtocols(
   protocols: readonly Protocol[],

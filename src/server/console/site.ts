@@ -34,8 +34,8 @@ const POLICY = [
 ].join('; ');
 
 /**
- * Returns the headers of every response of the console's listener. The page may call no other site than the
- * issuer.
+ * Returns the headers of every response of the console's listener. The only other site that the page may call
+ * is the single sign-on provider.
  */
 export const securityHeaders = ({ oidc }: ConsoleConfig) =>
   Object.entries({
@@ -78,9 +78,9 @@ const notBuilt: Reply = {
 };
 
 /**
- * Whether another site has navigated to the console. The server reports this in Server-Timing, the only
- * header of its own page that a script can read. The Referer is not enough, because the other site can hide
- * it.
+ * Whether another site has navigated to the console. The server reports this in Server-Timing, because that
+ * is the only response header that a page's script can read. The Referer is not enough, because the other
+ * site can hide it.
  */
 const isFromOtherPage = (head: HttpHead): boolean => head.get('sec-fetch-site')?.endsWith('-site') === true;
 
@@ -88,7 +88,7 @@ const isFromOtherPage = (head: HttpHead): boolean => head.get('sec-fetch-site')?
 export class ConsoleSite {
   readonly #config: () => ConsoleConfig;
   #files = new Map<string, BuiltFile>();
-  /** When the index was written. In a source checkout, a new build can appear at any time. */
+  /** The modification time of index.html. In a source checkout, a new build can appear at any time. */
   #builtAt: number | undefined;
 
   constructor(config: () => ConsoleConfig) {

@@ -7,8 +7,9 @@ import type { DrillCounts } from '../backup/drill-record.ts';
 import type { BucketRow } from '../services/s3/index.ts';
 
 export interface DrillOptions {
-  /** The absolute path of the folder in which the copy is made. Default: the data folder. */
+  /** The absolute path of the folder in which the copy is made. The default is the data folder. */
   readonly scratch: string | undefined;
+  /** Finds the shares with which a quorum of people unseals the seal. */
   readonly findShares: FindShares;
   readonly signal: AbortSignal;
   readonly progress: (step: 'restored' | 'decrypted', bytes: number) => void;
@@ -26,7 +27,9 @@ export interface DrillResult extends DrillCounts {
 }
 
 export interface RetrievalOptions extends DrillOptions {
-  /** The newest point at or before this time is used. In milliseconds since the epoch. */
+  /**
+   * The newest recovery point at or before this time is used. The time is in milliseconds since the epoch.
+   */
   readonly at: number;
   readonly bucket: string;
   /** The key of one object, a prefix that ends with a slash, or empty for the whole bucket. */

@@ -24,9 +24,9 @@ import type { Supervisor, SupervisorOptions } from '../supervisor/supervisor-opt
 import type { DrillOptions } from './contract.ts';
 
 /**
- * The most free space that a copy must leave on the scratch disk, which the live server may share. A copy
- * leaves a tenth of the disk or this amount, whichever is less. Below half of that, the live server removes
- * deleted content without waiting for its backup.
+ * A copy must leave a tenth of the scratch disk free, or this many bytes if that is less, because the live
+ * server may share the disk. Below half of that, the live server removes deleted content without waiting for
+ * its backup.
  */
 const RESERVED_BYTES = 4096 * MIB;
 
@@ -43,8 +43,8 @@ export interface Copy extends DrillOptions {
 }
 
 /**
- * Loads the root keys, and creates the private folder for a copy. `closing` undoes both. `need` is as for
- * `openCommandKeys`. If the process runs as root, it switches to the server's user.
+ * Loads the root keys, and creates the private folder for a copy. `closing` undoes both. `need` explains in
+ * an error message why the seal is needed. If the process runs as root, it switches to the server's user.
  */
 export async function prepareCopy(
   settings: Settings,
@@ -57,13 +57,14 @@ export async function prepareCopy(
     throw new Error(
       'No backup repository is set. Name the server’s settings with --config, or give --backup.',
     );
-  // The copy shares the server's record of a refused PIN, or repeated drills would lock the server's PKCS#11
-  // token. Root keeps its own, because it must not write into another user's folder.
+  // The copy shares the server's record of a refused PIN, or repeated drills would lock the PKCS#11 token
+  // that unseals the server. Root keeps its own record, because it must not write into another user's folder.
   const isOwner = statSync(settings.data, { throwIfNoEntry: false })?.uid === process.getuid?.();
   const pinFolder = isOwner ? settings.data : undefined;
   const keys = closing.use(await openCommandKeys(settings, options.findShares, need, pinFolder));
   const { Rotating, Path: seal } = await keys.backend.call({ call: 'describe' });
-  // An API process that starts with such a seal would complete the rotation, and rewrite the file.
+  // Refuse a seal that is being rotated, because the copy's API process would complete the rotation, and
+  // rewrite the seal's file.
   if (Rotating) throw new Error('The seal is being rotated. Repeat the command when that is complete.');
   becomeOwner(settings.data, keys);
   const { path: liveData } = await openDataFolder(settings.data);
@@ -72,8 +73,8 @@ export async function prepareCopy(
 }
 
 /**
- * Switches to the user who owns the data folder. Root can read the seal's copy, which the server's user
- * cannot. The rest of the work runs as that user.
+ * Switches to the user who owns the data folder. The keys are loaded first, because only root may be able to
+ * read the seal. The rest of the work runs as that user.
  */
 function becomeOwner(data: string, keys: CommandKeys): void {
   const owner = findOtherOwner(data);
@@ -111,7 +112,7 @@ export async function restoreCopy(
   });
 }
 
-/** Throws unless the folder's disk keeps its reserve after so many more bytes. */
+/** Throws unless the folder's disk would keep enough free space after `bytes` more are written. */
 export function requireSpace(folder: string, bytes: number): void {
   const { bavail, blocks, bsize } = statfsSync(folder);
   if (bavail * bsize - bytes < Math.min((blocks * bsize) / 10, RESERVED_BYTES))
@@ -126,7 +127,8 @@ export function startCopy(
 ): Supervisor {
   signal.throwIfAborted();
   // The copy gets the default settings, so it has no address of the live database, repository, bucket or
-  // hosts. It needs the seal or the key host only to keep their files out of its sandbox.
+  // hosts. It needs the paths of the seal and of the key host's key only to keep their files out of its
+  // sandbox.
   const { seal, keyHost, keyHostKey, sandbox } = settings;
   const own = {
     ...loadSettings({ flags: { data, sandbox }, env: {}, cwd: data }),

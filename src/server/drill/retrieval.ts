@@ -1,6 +1,6 @@
 /**
  * Restores and serves the temporary copy from which `lockholm backup retrieve` reads objects. The copy has
- * the rows of one recovery point, but only the selected objects and their content
+ * the database rows of one recovery point, but only the selected objects and their content
  * (docs/internals/decisions/retrieval.md).
  */
 
@@ -24,12 +24,12 @@ import { RETRIEVAL_ARGUMENT, RETRIEVAL_SOCKET } from '../startup/ipc.ts';
 import type { RetrievalCopy, RetrievalOptions } from './contract.ts';
 import { type Copy, prepareCopy, requireSpace, restoreCopy, startCopy } from './copy.ts';
 
-/** Each version takes at least one block of the disk. */
+/** Each version of an object takes at least one block of the disk. */
 const BLOCK_BYTES = 4096;
 
 /**
  * Restores the selection, and serves it until `closing` removes the copy. Rejects before it reads any content
- * if the time has no recovery point, the name did not exist, or the disk is too small.
+ * if the time has no recovery point, the bucket or object did not exist then, or the disk is too small.
  */
 export async function openRetrieval(
   settings: Settings,
@@ -50,7 +50,8 @@ export async function openRetrieval(
     },
   });
   await serve(copy, closing);
-  // The socket's whole path could be too long. The command has read the files of its arguments by now.
+  // Change to the copy's folder, because the socket's whole path could be too long. The command has already
+  // read the files that its arguments name.
   process.chdir(copy.data);
   closing.defer(() => process.chdir('/'));
   return { ...assertDefined(point, 'point'), socketPath: RETRIEVAL_SOCKET };
@@ -71,7 +72,7 @@ function isNeeded(table: string, id: string, { bucket, path }: RetrievalOptions)
 
 /**
  * Checks that the selected objects exist, and fit on the disk. The rows are not authenticated yet, but the
- * copy does not start unless their archives are authentic.
+ * copy does not start unless the backup files that they came from are authentic.
  */
 async function checkSelection(folder: string, time: number, options: RetrievalOptions): Promise<void> {
   const { bucket, path } = options;

@@ -37,8 +37,9 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
 }
 
 /**
- * Separates damage from what the server has not backed up. A new volume or snapshot whose first capture is
- * not overdue is neither: a busy server always has one. The restored server counts it as unproved.
+ * Separates damage from what the server has not backed up. A new volume or snapshot whose first backup is not
+ * overdue counts as neither, because a busy server always has such disks. The restored server reports it as
+ * not tested.
  */
 function classifyLosses(
   { pendingRestore, losses, unsaved: { clusters, disks } = { clusters: 0, disks: [] } }: RestoreResult,
@@ -57,6 +58,7 @@ function classifyLosses(
 
 const sum = (counts: DrillCounts['read']): number => Object.values(counts).reduce((a, b) => a + b, 0);
 
+/** Starts a server on the copy, which decrypts everything, and returns its counts. */
 async function readCopy(copy: Copy): Promise<DrillCounts> {
   let result: DrillCounts | undefined;
   let problem: string | undefined;

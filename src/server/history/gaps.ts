@@ -21,6 +21,7 @@ import { commitWithEvent, type EventParts, encodeServerEvent } from '../platform
 export type Gap = PendingGap;
 
 const gapsTable = settingTable.as<{ readonly gaps: readonly Gap[] }>();
+/** The number of gaps that are kept in the database. */
 const KEPT = 100;
 
 /** Returns the latest gaps, oldest first. */

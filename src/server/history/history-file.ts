@@ -9,14 +9,18 @@ import { coalesceRuns } from '../../base/scheduling/coalesce-runs.ts';
 import type { TreeRecord } from '../platform/audit/tree-rows.ts';
 import type { History } from './history.ts';
 
+/**
+ * The size and root hash of the audit log's Merkle tree, as a checkpoint (a signed statement of both) has
+ * them.
+ */
 export type SignedHead = Pick<TreeRecord, 'size' | 'root'>;
 
 export interface HistoryFileContent {
   /** Absent on a single server, where this file would be rolled back together with the database. */
   readonly history?: History | undefined;
-  /** The last nodes that this one has seen running. */
+  /** The names of the nodes that this node last saw running. */
   readonly nodes?: readonly string[];
-  /** The tree of the last checkpoint of each log, by origin. */
+  /** The last signed tree of each audit log, by the log's name (its origin). */
   readonly signed?: Readonly<Record<string, SignedHead>>;
 }
 

@@ -5,7 +5,10 @@
  * A failover, a snapshot or a copy can roll a database back, and the database cannot detect that itself. The
  * lost commits cannot be inspected either, so a history has one position for each kind of loss. An index
  * would not be enough as a position, because a database reuses indexes after a rollback. A position therefore
- * names an event, whose id is random and whose entry is authenticated. Heartbeats advance only `commit`.
+ * names an event, whose id is random and whose entry is authenticated. The nodes' heartbeats have no events,
+ * and so advance only `commit`.
+ *
+ * A *gap* is a recorded period in which events may have been lost.
  */
 import { DAY_MS } from '../../base/clock.ts';
 import type { ServerJournal } from '../platform/audit/contract.ts';
@@ -15,17 +18,21 @@ import type { SeenCommit } from '../platform/database/postgres/gate.ts';
 import type { Gap } from './gaps.ts';
 
 export interface History {
-  /** The id of the log, and those of the logs that it has replaced. */
+  /** The id of the audit log, which every restore changes, and the ids of the logs that it has replaced. */
   readonly log: string;
   readonly earlier: readonly string[];
   /** How many gaps the log had recorded. */
   readonly gaps: number;
   /** When `logged` or `answered` last moved, in milliseconds since the epoch. */
   readonly time: number;
+  /** The last commit that the node has seen. */
   readonly commit: SeenCommit;
-  /** The size of the journal, and the id of its last entry. */
+  /** The size of the audit log, and the id of its last entry. */
   readonly logged: { readonly size: number; readonly event: string };
-  /** How many batches of this node were acknowledged. They include the events that have no index yet. */
+  /**
+   * How many of this node's batches of audit events the database has acknowledged. They include the events
+   * that have no index yet.
+   */
   readonly answered: { readonly writer: string; readonly batches: number };
   /** The last change to a key or a permission that a caller may rely on. */
   readonly decided?: Decision | undefined;
@@ -33,7 +40,7 @@ export interface History {
 
 /** The database's side of a comparison. */
 export interface StoredHistory {
-  /** Undefined if the row with the ids is missing. */
+  /** The id of the audit log. Undefined if the row with that id is missing. */
   readonly log: string | undefined;
   readonly gaps: readonly Gap[];
   /** The gap that the next node to start will record. */
@@ -58,19 +65,19 @@ const SKEW_MS = 120_000;
 export async function findLoss(history: History, store: StoredHistory): Promise<Loss> {
   const { log = history.log, journal } = store;
   if (history.earlier.includes(log)) return 'decisions';
-  // Only a restore or `lockholm recover` begins a log, and the custodians have then accepted what was lost.
+  // Only a restore or `lockholm recover` begins a log, and any loss has then been accepted.
   if (log !== history.log) return 'nothing';
   const decision = await findDecision(journal, history.decided, journal.unnumbered);
   if (decision === 'lost') return 'decisions';
-  // A damaged block counts as lost events here. The node then enters recovery mode, in which the block can be
-  // repaired.
+  // A damaged block of the audit log counts as lost events here. The node then enters recovery mode, in which
+  // the block can be repaired.
   const hasEvents =
     decision === 'present' && hasBatches(journal, history) && (await hasEntry(journal, history.logged));
   if (!hasEvents && !isInGap(history, store)) return 'events';
   return (await store.lacks(history.commit)) ? 'bookkeeping' : 'nothing';
 }
 
-/** Returns the id of an entry, or the empty string if the journal has none with this index. */
+/** Returns the id of an entry, or the empty string if the audit log has no entry with this index. */
 export async function eventAt(journal: Pick<ServerJournal, 'read'>, index: number): Promise<string> {
   for await (const entry of journal.read(index)) return entry.index === index ? entry.id : '';
   return '';
@@ -83,9 +90,9 @@ async function hasEntry(journal: LogSnapshot, { size, event }: History['logged']
 }
 
 /**
- * Returns whether the journal has all batches that were acknowledged to the node. The journal's head may drop
- * a writer after a day. A failover loses far less than half a day, so an unknown writer is not a loss if the
- * journal has advanced by more than that.
+ * Returns whether the audit log has all batches that were acknowledged to the node. The log keeps a count for
+ * each writer, and may drop it after a day. A failover loses far less than half a day, so an unknown writer
+ * is not a loss if the log has advanced by more than that.
  */
 function hasBatches(journal: LogSnapshot, { answered, time }: History): boolean {
   const arrived = journal.writers.storedBy(answered.writer);
@@ -93,7 +100,10 @@ function hasBatches(journal: LogSnapshot, { answered, time }: History): boolean 
   return arrived >= answered.batches;
 }
 
-/** Looks for a change to a key or a permission. `unknown` means that it may be in a damaged block. */
+/**
+ * Looks for the audit event of a change to a key or a permission. `unknown` means that the event may be in a
+ * damaged block.
+ */
 export async function findDecision(
   journal: Pick<ServerJournal, 'read' | 'first'>,
   decision: Decision | undefined,
@@ -107,7 +117,7 @@ export async function findDecision(
   return gaps > 0 ? 'unknown' : 'lost';
 }
 
-/** Whether the first gap after the history covers its end. */
+/** Whether the first gap that was recorded after the history includes the history's last moment. */
 function isInGap({ gaps, time }: History, store: StoredHistory): boolean {
   const gap = [store.pendingGap, ...store.gaps].find((each) => each?.number === gaps + 1);
   return !!gap && time > gap.from - SKEW_MS && time < gap.to + SKEW_MS;

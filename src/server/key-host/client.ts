@@ -4,7 +4,8 @@
  *
  * Either machine may reboot or vanish at any time. So the client keeps reconnecting for as long as it runs,
  * and asks for the key host's status every second. It never repeats a call whose answer was lost. The next
- * status shows whether a rotation has begun or ended meanwhile, and the supervisor acts on that alone.
+ * status shows whether a rotation of the seal has begun or ended meanwhile, and the supervisor acts on that
+ * alone.
  */
 import { EventEmitter, once } from 'node:events';
 import { hostname } from 'node:os';
@@ -37,7 +38,9 @@ export interface KeyHostOptions {
   readonly address: ListenAddress;
   /** The data folder, which is part of the server's name. */
   readonly data: string;
-  /** These two are called for each connection, so a replaced key needs no restart. */
+  /**
+   * This function and `role` are called for each connection, so a replaced pre-shared key needs no restart.
+   */
   readKey(): Promise<Buffer>;
   role(): Role;
 }
@@ -45,7 +48,10 @@ export interface KeyHostOptions {
 type KeyHostState = NonNullable<SealState['KeyHost']>;
 
 const HEARTBEAT_MS = 1000;
-/** With the heartbeat, this stays below the ten seconds that a call waits for an engine. */
+/**
+ * How long the key host has to respond. Together with the heartbeat interval, this stays below the ten
+ * seconds that a call waits for an engine.
+ */
 const ANSWER_MS = 7000;
 const RECONNECT_MS = 500;
 
@@ -57,7 +63,10 @@ export class KeyHostClient implements KeyBackend {
   readonly #events = new EventEmitter<{ change: [] }>().setMaxListeners(0);
   readonly #engines = new Set<RemoteEngines>();
   #lastEnginesId = 0;
-  /** The connection once its hello is answered, or else the reason why there is none. */
+  /**
+   * The connection, once the key host has accepted its first message, or else the reason why there is no
+   * connection.
+   */
   #link: Connection | Obstacle;
   /** The last status. It outlasts the connection, so that the seal can be described during an outage. */
   #known: { readonly seal: SealReply; readonly keysId: string } | undefined;
@@ -73,6 +82,7 @@ export class KeyHostClient implements KeyBackend {
     void this.#stayConnected();
   }
 
+  /** The reason why keys cannot be used now, if there is one. */
   get obstacle(): Obstacle | undefined {
     if ('problem' in this.#link) return this.#link;
     if (this.#known?.seal.Sealed) return sealed(this.#known.seal);
@@ -162,11 +172,15 @@ export class KeyHostClient implements KeyBackend {
     });
   }
 
-  /** Every reply with a status passes through here, so that they are adopted in order of arrival. */
+  /**
+   * Stores the status in a reply. Every such reply passes through here, so that statuses are stored in order
+   * of arrival.
+   */
   async #adopt(reply: Promise<Status>): Promise<void> {
     const { seal, keysId, silent } = await reply;
     const state = onKeyHost(JSON.parse(seal), this.#options.address.host, this.#accepted);
-    // A sealed key host does not know its keys yet, and they may turn out to be the same.
+    // Keep the previous id of the keys while the key host is sealed. It cannot read its keys yet, and they
+    // may turn out to be the same.
     this.#known = { seal: state, keysId: state.Sealed ? this.keysId : keysId };
     for (const engines of this.#engines) engines.noteSilent(silent);
   }
@@ -230,7 +244,10 @@ function changeSeal(link: Connection, request: SealRequest): Promise<Status> {
   }
 }
 
-/** Puts the host before each path, so that none is mistaken for a file of this machine. */
+/**
+ * Puts the host's name before each path in the seal's state, so that no path is mistaken for a file of this
+ * machine.
+ */
 function onKeyHost(state: SealState, host: string, KeyHost: KeyHostState): SealState {
   const remote = <File extends { readonly Path: string }>(file: File): File => ({
     ...file,
@@ -258,9 +275,9 @@ export const openKeyHost: OpenKeyBackend = async (settings) =>
   });
 
 /**
- * Connects for a command, which in the default role cannot change the seal. It reads the pre-shared key only
- * once, so it may drop its privileges afterwards. The key host may be sealed. Rejects with advice for the
- * operator.
+ * Connects for a CLI command, which in the default role cannot change the seal. It reads the pre-shared key
+ * only once, so it may drop its privileges afterwards. The key host may be sealed. Rejects with advice for
+ * the operator.
  */
 export async function connectKeyHost(
   { keyHost, keyHostKey, data }: Pick<Settings, 'keyHost' | 'keyHostKey' | 'data'>,

@@ -1,6 +1,7 @@
 /**
- * Gives commands such as restore drills, restores and `doctor` access to the seal. They unseal it themselves,
- * or connect to the configured key host. With a key host, the root key never reaches this machine.
+ * Gives commands such as restore drills, restores and `doctor` access to the seal. The commands unseal it
+ * themselves, or connect to the configured key host. With a key host, the root key never reaches this
+ * machine.
  */
 
 import { assertDefined } from '../../base/ids.ts';
@@ -29,7 +30,7 @@ export interface CommandKeys extends Disposable {
  * Unseals the seal, or connects to the key host. Rejects with advice for the operator if that fails.
  *
  * @param need Why the seal is needed, as a sentence without its final period.
- * @param pinFolder The folder in which a refused PIN is recorded.
+ * @param pinFolder The folder in which a PIN that a PKCS#11 token refused is recorded.
  */
 export async function openCommandKeys(
   settings: Settings,
@@ -77,7 +78,7 @@ async function requireKeyHostOpens(backend: KeyBackend, point: SealedRecoveryPoi
   );
 }
 
-/** Returns the key of a repository in a bucket. */
+/** Returns the key that encrypts a backup repository in a bucket. */
 export const backupKeyOfBackend = async (backend: KeyBackend): Promise<BackupKey> =>
   assertDefined((await backend.call({ call: 'backup-key' })).BackupKey, 'backup key');
 
@@ -87,7 +88,10 @@ export async function fetchBackupKey(settings: Settings, findShares: FindShares)
   return await backupKeyOfBackend(keys.backend);
 }
 
-/** Like `requireSealOpens`. A key host must be available, because nothing else can be checked about it. */
+/**
+ * Checks before a restore that the seal can decrypt the recovery point. A local seal may also be `absent` or
+ * `closed`. A key host must be available, because nothing else can be checked about it.
+ */
 export async function checkSealOpens(
   settings: Settings,
   point: SealedRecoveryPoint,

@@ -26,12 +26,18 @@ export interface Connection {
   readonly isLocal: boolean;
   /** Aborts when the connection has ended. Its lanes end with it. */
   readonly ended: AbortSignal;
-  /** Resolves with a paused socket that leads to the engine of a ticket. */
+  /**
+   * Resolves with a paused socket that leads to an engine. `ticket` is the one-time value that the key host
+   * has issued for this connection.
+   */
   openLane(ticket: string): Promise<TLSSocket>;
   close(): void;
 }
 
-/** A change of the seal runs the program of each slot several times, and each run may take 30 seconds. */
+/**
+ * The time limit of a call. It is long, because a change of the seal runs the program of each unseal method
+ * several times, and each run may take 30 seconds.
+ */
 const DEADLINE_MS = 10 * 60_000;
 
 /**

@@ -1,6 +1,7 @@
 /**
- * A pair of engines on a key host, for one supervisor. Each engine (lane) has at most one socket pair: a
- * request for another closes the previous one, so that a client cannot accumulate connections or tickets.
+ * A pair of engines on a key host, for one server's supervisor. Each engine (also called a *lane*) has at
+ * most one socket pair: a request for another pair closes the previous one, so that a client cannot
+ * accumulate connections or tickets. A *ticket* is a one-time value with which the client claims a socket.
  */
 import type { Socket } from 'node:net';
 import { randomUUID } from '../../base/crypto/random.ts';
@@ -20,8 +21,9 @@ interface LaneState {
   request?: PromiseWithResolvers<Ticket> | undefined;
   /** The API process's end of the last socket pair. */
   socket?: Socket | undefined;
-  /** The PSK identity that may claim `socket`, until it has. */
+  /** The TLS pre-shared key identity that may claim `socket`. It is cleared once it is used. */
   identity?: string | undefined;
+  /** Whether the engine fails to answer health checks. */
   isSilent?: boolean;
 }
 
@@ -77,7 +79,8 @@ export class HostedEngines {
   }
 
   #paired(state: LaneState, socket: Socket, restarts: number): void {
-    // An engine offers a pair after each start, before the client has noticed that it needs one.
+    // Close a pair that was not requested. An engine offers a pair after each start, before the client has
+    // noticed that it needs one.
     if (state.request === undefined) {
       socket.destroy();
       return;

@@ -19,10 +19,11 @@ export interface Client {
 }
 
 /**
- * The rate limit for checks of the seal's slots. A server checks hourly. Each check runs the program of every
- * slot, and logs in to its PKCS#11 token.
+ * The rate limit for checks of the seal's slots, which are its ways to unseal. A server checks hourly. Each
+ * check runs the program of every slot, and logs in to its PKCS#11 token.
  */
 const CHECKS = { burst: 10, perSecond: 1 / 30 };
+/** The maximum number of servers that are recorded as users of the seal. */
 const MAX_USERS = 256;
 
 export const refused = (message: string): KeyHostError => new KeyHostError('refused', message);
@@ -57,15 +58,16 @@ export class HostedSeal {
           `${usersNotePath(this.#path)} on the key host, if no data or backup needs its seal.`,
       );
     if (role !== 'node') return;
-    // The key hosts of other nodes need the same seal, so none may change in place.
+    // In a high-availability cluster, write a changed seal to the file `next-seal` instead of in place,
+    // because the key hosts of the other nodes need the same seal.
     this.#servesNodes = true;
     this.#seal.writeChangesTo(nextSealPath(this.#path));
   }
 
   /**
    * Forgets that clients have claimed to be nodes. Otherwise an attacker could divert the operator's changes
-   * to `next-seal` even after its access was revoked. Real nodes declare their role again when they
-   * reconnect.
+   * to `next-seal` even after the attacker's access was revoked. Real nodes declare their role again when
+   * they reconnect.
    */
   forgetClients(): void {
     this.#servesNodes = false;
@@ -83,8 +85,9 @@ export class HostedSeal {
   }
 
   /**
-   * Throws KeyHostError if another server could be affected by the change. After a rotation it could not
-   * start. During one, it could finish the rotation before `client` has moved its data to the new key.
+   * Throws KeyHostError if the change is a rotation of the seal that could affect another server. After a
+   * rotation, that server could not start. During a rotation, it could finish the rotation before `client`
+   * has moved its data to the new key.
    */
   requireAlone({ change }: SealChange, client: Client, others: readonly Client[]): void {
     if (change !== 'rotate' || this.#servesNodes) return;
@@ -94,7 +97,7 @@ export class HostedSeal {
         `${connected.server} is connected to the key host too, perhaps for a drill. Rotate when it has stopped.`,
       );
     const [other, ...more] = listUsers(this.#path).filter((user) => user !== client.server);
-    // An attacker may have added any names.
+    // Name only one server, because an attacker may have added any number of names.
     const rest = more.length > 0 ? ` The same goes for every other line but ${client.server}.` : '';
     if (other !== undefined)
       throw refused(
@@ -113,6 +116,7 @@ export function isConfined(
   { kind, key }: UseEntry,
   { keyHostSince, isRotating }: Pick<ServerSeal, 'keyHostSince' | 'isRotating'>,
 ): boolean {
+  // `keyHostSince` is the seal's first generation on a key host, so 1 means that no server has had the seal.
   if (keyHostSince === 1) return true;
   const isOnlyMaterial =
     kind === 'created' && key.origin === 'AWS_KMS' && key.keySpec !== 'SYMMETRIC_DEFAULT';

@@ -15,7 +15,7 @@ import { Session } from './session.ts';
 
 /** What a server needs in order to connect. */
 export interface Admission {
-  /** The pre-shared key. Without one, no server is admitted. */
+  /** The pre-shared key. If it is undefined, no server is accepted. */
   readonly key: Buffer | undefined;
   readonly networks: readonly string[];
 }
@@ -35,7 +35,10 @@ export class KeyHostListener {
   /** Each resolves when its pair of engines has stopped. */
   readonly #enginePairs = new Set<Promise<void>>();
 
-  /** The listener accepts no server until `admit` is called. `data` is the folder with its one-time codes. */
+  /**
+   * The listener accepts no server until `admit` is called. `data` is the folder with the one-time codes that
+   * let a server fetch the pre-shared key.
+   */
   constructor(seal: HostedSeal, log: Log, data: string) {
     this.#seal = seal;
     this.#log = log;
@@ -59,7 +62,7 @@ export class KeyHostListener {
   }
 
   /**
-   * Sets the key and the networks that servers need. If they have changed, every connection has ended when
+   * Sets the key and the networks that servers need. If either has changed, all connections are closed before
    * this returns.
    */
   admit(admission: Admission): void {
@@ -79,14 +82,14 @@ export class KeyHostListener {
     this.#listener.close();
   }
 
-  /** Resolves when the engines of all sessions so far have stopped, and so have reported all their uses. */
+  /** Resolves when the engines of all sessions so far have stopped, and so have reported all uses of keys. */
   async enginesStopped(): Promise<void> {
     await Promise.all(this.#enginePairs);
   }
 
   #accept(client: TLSSocket, identity: string): void {
     client.on('error', () => client.destroy());
-    // A client that offers no protocol at all passes the handshake.
+    // Check the protocol version, because a client that offers no protocol at all passes the handshake.
     if (agreedVersion(client) !== KEY_HOST.version) client.destroy();
     else if (identity === CONTROL_IDENTITY) this.#startSession(client);
     else if (!this.sessions.some((session) => session.join(client, identity))) client.destroy();

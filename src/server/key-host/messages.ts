@@ -1,7 +1,7 @@
 /**
  * The messages from a server to its key host: docs/internals/formats/key-host.md. The key host only answers.
- * It treats the server as hostile, so no message returns a root key or takes a share, and decoding bounds
- * every field.
+ * It treats the server as hostile, so no message returns a root key or accepts a share with which a person
+ * unseals, and decoding bounds every field.
  */
 import { CodedError } from '../../base/errors.ts';
 import { bytes, checked, type FieldType, flag, list, struct, text, u8, u32 } from '../../base/wire/codec.ts';
@@ -14,7 +14,8 @@ import { MAX_FAMILIES } from '../../keys/seal/state.ts';
  * The role that a client declares:
  * - `new`: a server without data. It must not adopt the seal of another.
  * - `server`: a server with data.
- * - `node`: a node of a high-availability cluster, so that a changed seal is only written to `next-seal`.
+ * - `node`: a node of a high-availability cluster, for which a changed seal is only written to the file
+ *   `next-seal`.
  * - `command`: a drill, a restore or the like. It changes nothing.
  */
 export const roles = ['new', 'server', 'node', 'command'] as const;
@@ -22,16 +23,23 @@ export type Role = (typeof roles)[number];
 
 /** The most pairs of engines on a key host, for all of its clients together. */
 export const MAX_ENGINE_PAIRS = 64;
-/** The maximum length of a change in JSON. A quorum of 24 share holders with the longest recipients fits. */
+/**
+ * The maximum length of a change of the seal, in JSON. A quorum of 24 share holders with the longest public
+ * keys fits.
+ */
 const MAX_CHANGE = 64 * 1024;
 
 /** Whether a name has the form `HOSTNAME:/data/folder`. The name is logged, and becomes a line of a file. */
 const isServerName = (name: string): boolean => /^[\w.-]{1,255}:\/[^\p{C}]{0,512}$/u.test(name);
 
 const role = checked(u8, 'role', (index) => index < roles.length);
+/** Which of a pair's two engines is meant: the one for fast operations, or the one for slow ones. */
 const lane = checked(u8, 'lane', (index) => index < lanes.length);
 const family = checked(text, 'family', isFamily);
-/** The client numbers its pairs of engines. The numbers mean nothing on another connection. */
+/**
+ * Names one engine. `engines` is the client's own number for the pair, which means nothing on another
+ * connection.
+ */
 const engine = struct({ engines: u32, lane });
 
 const status = struct({
@@ -50,7 +58,8 @@ export const keyHostMessages = {
   status: define(2, empty, status),
   recordUse: define(3, empty, empty),
 
-  // These four are the calls of `SealRequest`. `change` is a `SealChange` as JSON.
+  // These four messages check, change and rotate the seal (`SealRequest`). `change` is a `SealChange` as
+  // JSON.
   check: define(10, empty, status),
   prepare: define(
     11,
@@ -62,7 +71,8 @@ export const keyHostMessages = {
 
   backupKey: define(20, empty, struct({ generation: u32, key: text })),
   /**
-   * Returns a family's host secret. The field must be called `plaintext`, so that it is zeroed after sending.
+   * Returns the secret that the HSM host needs for a family (an HSM cluster and its clones). The field must
+   * be called `plaintext`, so that it is zeroed after sending.
    */
   hostSecret: define(21, struct({ family }), struct({ plaintext: bytes })),
   opensDomainState: define(22, struct({ blob: bytes }), struct({ opens: flag })),
@@ -78,7 +88,7 @@ export const keyHostMessages = {
 
 export type KeyHostMessages = typeof keyHostMessages;
 
-/** The PSK identity of a connection for these messages. */
+/** The TLS pre-shared key identity of the control connection, which carries these messages. */
 export const CONTROL_IDENTITY = 'lockholm-control';
 export const laneIdentity = (ticket: string): string => `lockholm-lane/${ticket}`;
 

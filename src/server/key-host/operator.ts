@@ -1,5 +1,6 @@
 /**
- * The operator's socket of a key host. Share holders send their shares here, so that no server sees them.
+ * The operator's socket of a key host. The people who hold shares of the seal send them here to unseal it, so
+ * that no server sees the shares.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -19,10 +20,14 @@ export interface KeyHostState {
   readonly Address: string;
   /** `Server` is the name that the client states. */
   readonly Connections: readonly { readonly From: string; readonly Server: string; readonly Since: string }[];
+  /** Why the record of key uses cannot be written, or is full. */
   readonly RecordProblem?: string;
 }
 
-/** The answer to `CutOff`: the path of the new pre-shared key, and the connections that have ended. */
+/**
+ * The answer to `CutOff`, which revokes the access of all servers: the path of the new pre-shared key, and
+ * the connections that have ended.
+ */
 export interface CutOff extends Pick<KeyHostState, 'Connections'> {
   readonly KeyFile: string;
 }

@@ -24,9 +24,13 @@ export interface RemoteEnginesParts {
 }
 
 const RETRY_MS = 250;
+/** How long the key host may take to start an engine. */
 const PAIR_MS = 30_000;
 
-/** Keeps one connection to each of a supervisor's two engines on the key host. */
+/**
+ * Keeps one connection to each of a supervisor's two engines on the key host. A `Lane` names one of the two
+ * engines.
+ */
 export class RemoteEngines implements RunningEngines {
   readonly #options: EngineOptions;
   readonly #parts: RemoteEnginesParts;

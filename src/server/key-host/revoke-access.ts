@@ -9,8 +9,9 @@ import { revokeCodes } from '../../keys/hosts/enrollment.ts';
 import { createPresharedKey, KEY_HOST } from '../../keys/hosts/preshared-key.ts';
 
 /**
- * Replaces the key file. An unused enrollment code would fetch the new key, so the codes in `data` are
- * revoked first. The earlier key is removed next, so it is void even if a full disk refuses the new one.
+ * Replaces the key file. The unused enrollment codes in the data folder `data` are revoked first, because a
+ * server could fetch the new key with such a code. The earlier key is removed next, so it is void even if a
+ * full disk refuses the new one.
  */
 export async function replaceKeyHostKey(path: string, data: string): Promise<void> {
   await revokeCodes(data);

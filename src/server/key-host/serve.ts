@@ -25,13 +25,15 @@ export interface ServedKeys {
   readonly version: string;
   /** The address at which the key host listens for servers. */
   readonly address: string;
-  /** Absolute paths. */
+  /**
+   * The absolute path of the data folder. `seal` and `keyFile` (the pre-shared key) are absolute paths too.
+   */
   readonly data: string;
   readonly seal: string;
   readonly keyFile: string;
   /** The addresses and networks from which servers may connect. */
   readonly allowed: readonly string[];
-  /** Resolves after SIGTERM or SIGINT, when it has stopped. */
+  /** Resolves after SIGTERM or SIGINT, when the key host has stopped. */
   readonly stopped: Promise<void>;
 }
 
@@ -92,9 +94,11 @@ async function claimDataFolder({ data, keyHost }: Settings, closing: AsyncDispos
 
 async function loadSeal(settings: Settings, read: () => Settings, record: UseRecord): Promise<HostedSeal> {
   const { seal, keyHostKey } = settings;
-  // The seal is created first. So if the key exists, a missing seal was lost, and must not be replaced.
+  // Create a seal only on the first start. The seal is created before the pre-shared key, so if that key
+  // exists, a missing seal was lost, and must not be replaced.
   if (!existsSync(seal) && !existsSync(keyHostKey)) await createSeal(settings, 'key-host');
-  // As on a node, a changed seal takes effect only if the operator installs it.
+  // Remove a changed seal that is still waiting. As on a node, it takes effect only if the operator installs
+  // it.
   rmSync(nextSealPath(seal), { force: true });
   return new HostedSeal(new ServerSeal(seal, read, undefined, 'key-host'), seal, record);
 }

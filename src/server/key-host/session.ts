@@ -1,4 +1,7 @@
-/** The key host's end of one control connection. The engines that it starts end with it. */
+/**
+ * The key host's end of one server's control connection. The engines that the server starts through this
+ * connection stop when it ends.
+ */
 
 import type { Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -25,10 +28,13 @@ export interface SessionParts {
   closed(): void;
 }
 
-/** A client sends a heartbeat every second. Its engines must not outlive a machine that has lost power. */
+/**
+ * How long a client may be silent. It sends a heartbeat every second, and its engines must not outlive a
+ * machine that has lost power.
+ */
 const SILENT_MS = 20_000;
 const MAX_HELLO = 4096;
-/** The maximum size of a message. The longest list of HSM families fits. */
+/** The maximum size of a message. The longest message, which lists the HSM clusters for a rotation, fits. */
 const MAX_FRAME = 512 * 1024;
 
 /** Answers the requests of one client, and stops the client's engines when the connection ends. */
@@ -71,12 +77,15 @@ export class Session {
     return this.#parts.from;
   }
 
-  /** Undefined until its hello was accepted. */
+  /** The client's name and role. Undefined until its first message, `hello`, was accepted. */
   get client(): Client | undefined {
     return this.#client;
   }
 
-  /** Connects the client to an engine, if this session has issued its ticket. Returns whether it did. */
+  /**
+   * Connects the client to an engine, if `identity` has a one-time ticket that this session has issued.
+   * Returns whether it did.
+   */
   join(client: Socket, identity: string): boolean {
     return this.#engines.values().some(({ hosted }) => hosted.join(client, identity));
   }
@@ -87,9 +96,9 @@ export class Session {
 
   /**
    * Runs one request. Most handlers read files synchronously. If they ran as fast as a hostile server can
-   * send, the operator's command to revoke its access would wait for minutes. So a session starts one request
-   * in each turn of the event loop, in order. Only `hello` runs at once, because it decides whether the next
-   * frame is admitted.
+   * send, the operator's command to revoke that server's access would wait for minutes. So a session starts
+   * one request in each turn of the event loop, in order. Only `hello` runs at once, because it decides
+   * whether the next message is accepted.
    */
   async #serve(route: Route, request: unknown): Promise<unknown> {
     if (this.#client !== undefined) {
@@ -101,7 +110,8 @@ export class Session {
       return await route.handle(request);
     } catch (error) {
       if (error instanceof FrameError) this.close(error.message);
-      // These messages are meant for the operator. Any other might quote a secret, and stays here.
+      // Pass on only the messages that are meant for the operator. Any other error might quote a secret, and
+      // stays on the key host.
       throw error instanceof SealError || error instanceof FrameError ? refused(error.message) : error;
     }
   }

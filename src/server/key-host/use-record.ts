@@ -1,5 +1,6 @@
 /**
- * A key host's record of which keys were used: docs/internals/formats/use-record.md.
+ * A key host's record of which KMS keys were used, so that the operator can assess a compromise of the
+ * server: docs/internals/formats/use-record.md.
  *
  * A compromised server controls how many keys and uses there are, so both tables are bounded. A flood must
  * not erase the evidence for other keys. So the row of a key is never removed, and old entries (lines) are
@@ -37,7 +38,7 @@ export type KeyRow = {
  */
 export type LineRow = { readonly time: number; readonly digest: string; readonly count: number };
 
-/** An entry, and whether its key's material is certain never to have been on a server. */
+/** A reported use of a key, and whether the key's material is certain never to have been on a server. */
 export type EvaluatedEntry = UseEntry & { readonly isConfined: boolean };
 
 const LIMITS = { keys: 100_000, lines: 1_000_000 };
@@ -69,7 +70,10 @@ export class UseRecord {
   #size: { keys: number; lines: number };
   #wal: FileHandle | undefined;
   #failure: string | undefined;
-  /** After a failed sync, the system may have dropped what was written, so a later sync proves nothing. */
+  /**
+   * The error of a failed sync, which is permanent: the system may have dropped what was written, so a later
+   * sync proves nothing.
+   */
   #syncError: unknown;
 
   /** Opens or creates the record. The caller MUST hold the lock of the data folder. Throws with advice. */
@@ -183,7 +187,8 @@ export class UseRecord {
     const minute = time - (time % MINUTE_MS);
     if (id === undefined) return;
     if (entry.kind === 'signature') this.#addLine(id, { time, digest: entry.digest, count: 1 }, time);
-    // The later uses of that minute are answered without waiting, so the total must cover them already.
+    // Set the last use to the end of the minute, because later uses in that minute are answered before they
+    // are recorded.
     if (entry.kind === 'total')
       this.#addLine(id, { time: minute, digest: '', count: entry.count }, minute + MINUTE_MS - 1);
   }
@@ -204,6 +209,7 @@ export class UseRecord {
     const line = this.#sql.get`
       INSERT INTO line VALUES (${id}, ${time}, unhex(${digest}), ${count})
       ON CONFLICT DO UPDATE SET count = count + excluded.count RETURNING count`;
+    // If the counts are equal, the line is new rather than merged with an existing one.
     const added = line?.count === count ? 1 : 0;
     this.#sql.run`
       UPDATE key SET last_use = max(ifnull(last_use, 0), ${lastUse}), lines = lines + ${added} WHERE id = ${id}`;

@@ -6,9 +6,12 @@ import { isoTime } from '../../base/aws/operator-shapes.ts';
 import type { KeyRow, UseRecord } from './use-record.ts';
 
 export interface UseQuestion {
-  /** When the intrusion began at the earliest, in ms since the epoch. Without it, no key is `unused`. */
+  /**
+   * When the intrusion began at the earliest, in ms since the epoch. If it is absent, no key is reported as
+   * `unused`.
+   */
   readonly Since?: number | undefined;
-  /** The id or name of a key. The report then has only that key, with its lines. */
+  /** The id or name of a key. The report then has only that key, with its individual uses (`Lines`). */
   readonly Key?: string | undefined;
 }
 
@@ -61,8 +64,8 @@ export function reportUses(record: UseRecord, { Since, Key }: UseQuestion): UseR
 }
 
 /**
- * Explains why a key is not in the record. Aliases cannot be resolved: they are rows of the server, which an
- * attacker can change.
+ * Explains why a key is not in the record. Aliases cannot be resolved: they are in the server's database,
+ * which an attacker can change.
  */
 const whyNotFound = (given: string): string =>
   given.includes('alias/')
@@ -88,7 +91,7 @@ const describeKey = (row: KeyRow, since: number | undefined): KeyUses => ({
 
 /**
  * Decides whether a key was used. It counts as unused only if the attacker could reach it solely through this
- * key host, and did not.
+ * key host, and did not do so.
  */
 function judge(row: KeyRow, since: number | undefined): Pick<KeyUses, 'Answer' | 'Note'> {
   if (row.last_use !== null && row.last_use >= (since ?? 0)) return { Answer: 'used' };

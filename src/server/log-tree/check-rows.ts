@@ -1,7 +1,9 @@
 /**
  * Schedules the comparison of database rows with the audit log, at startup and in the background. It covers
- * the rows that authorization depends on, and detects that one was rolled back or removed:
+ * the rows that authorization depends on, and detects that such a row was rolled back or removed:
  * docs/internals/decisions/fresh-rows.md.
+ *
+ * Such a row is *refused*: calls that need it fail until it is repaired, or the operator accepts it.
  */
 
 import { repeat, repeatSerially } from '../../base/scheduling/repeat.ts';
@@ -34,10 +36,11 @@ const COMPARE_TICK_MS = 10_000;
 const SAVE_TICK_MS = 1000;
 
 /**
- * Compares the rows that the rest of startup needs. Call it after `domain.start`.
+ * Compares the rows that the rest of startup needs. Call it once the engines can verify MACs (after
+ * `domain.start`).
  * @param laterTables Further tables that startup needs, and that this directory may not import.
  * @param isRestored Whether the server was just restored. Tables that are in no backup are then trusted as
- *   they are.
+ * they are.
  */
 export async function checkRowsAtStart(
   freshRows: FreshRows,
@@ -51,9 +54,9 @@ export async function checkRowsAtStart(
 
 /**
  * Polls the audit log, and evicts the rows that it names from the cache. Otherwise an attacker who tampers
- * with the database's change feed could keep a node on an outdated row. If no poll succeeds for three ticks,
- * no row that authorization depends on is used until the audit log has been read. Returns a function that
- * stops the polling.
+ * with the database's list of changes could keep a node on an outdated row. If no poll succeeds for three
+ * ticks, no row that authorization depends on is used until the audit log has been read. Returns a function
+ * that stops the polling.
  */
 export function followJournal(
   { log, tables }: FreshRows,
@@ -81,8 +84,9 @@ export function followJournal(
 }
 
 /**
- * Compares all rows once in the background; the scrub repeats that daily. On the leader, it also saves
- * snapshots of the rows' expected states.
+ * Compares all rows once in the background; the scrub (the periodic check for damage) repeats that daily. On
+ * the leader, it also saves snapshots of the rows' hashes according to the audit log, so that startup need
+ * not read the whole log.
  */
 export function watchRows({ log, closing, freshRows, leader }: CheckedApiProcess): void {
   const report = (error: Error) => log.warn('rows could not be compared with the audit log', { error });
@@ -116,8 +120,8 @@ export function watchRows({ log, closing, freshRows, leader }: CheckedApiProcess
 }
 
 /**
- * Saves the rows' expected states at shutdown. Call it after the last commit. A single server can then lose
- * its journal without raising an alert about its rows.
+ * Saves the rows' hashes according to the audit log, at shutdown. Call it after the last commit. A single
+ * server can then lose its audit log without raising an alert about its rows.
  */
 export async function saveRowStates({ log, freshRows }: SavedApiProcess) {
   const saveChanges = () => (freshRows.log.hasUnsavedChanges ? freshRows.log.save() : undefined);

@@ -1,6 +1,7 @@
 /**
- * Stops a copy of the database from taking over the original's hosts. Each host stores the last commit that
- * it has seen, and a copy lacks that commit: docs/internals/formats/hsm-host.md, "The last commit".
+ * Stops a copy of the database from taking over the HSM and volume hosts of the original database. Each host
+ * stores the last commit that it has seen, and a copy lacks that commit: docs/internals/formats/hsm-host.md,
+ * "The last commit".
  */
 import { type Commits, hostAheadRow } from '../../keys/hosts/last-commit.ts';
 import { outsideTerm } from '../platform/database/leader.ts';
@@ -9,8 +10,9 @@ import type { Rows } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';
 
 /**
- * Returns the check of whether this database lacks a host's last commit. The result is also stored in a row,
- * because a copy that keeps running eventually prunes that position, and could then no longer check it.
+ * Returns the check of whether this database lacks a host's last commit, which is passed as a `line` of text.
+ * The result is also stored in a row, because a copy that keeps running eventually discards its list of old
+ * commits, and could then no longer check.
  */
 export const commitsForHosts = (
   { gate }: { readonly gate: Pick<PostgresStore['gate'], 'lastLine' | 'lacks'> },
@@ -22,6 +24,7 @@ export const commitsForHosts = (
   async lacks(line, host) {
     const id = hostAheadRow(host);
     const [lacks, [record]] = await Promise.all([gate.lacks(line), rows.getTogether([[settingTable, id]])]);
+    // Keep the stored result if the commit cannot be checked, or if the result has not changed.
     if (lacks === undefined || lacks === (record !== undefined)) return record !== undefined;
     const change = record ? settingTable.delete(record) : settingTable.insert(id, {});
     // If this fails, the answer is still right, and the next exchange repeats the change.

@@ -1,6 +1,6 @@
 /**
- * The ids of the server and of its audit log. An approval names both, so it is invalid on another server and
- * after a restore.
+ * The ids of the server and of its audit log. A multi-party approval of an operation names both, so it is
+ * invalid on another server and after a restore.
  */
 
 import { randomUUID } from '../../base/crypto/random.ts';
@@ -15,7 +15,7 @@ export interface Identity {
   readonly server: string;
   /** The audit log's id. It changes at every restore, because a restore may lose entries and rows. */
   readonly log: string;
-  /** The ids of the last logs before this one. */
+  /** The ids of the most recent earlier logs. */
   readonly earlier?: readonly string[] | undefined;
 }
 
@@ -42,6 +42,7 @@ export const ensureIdentity = (rows: Rows): Promise<Identity> =>
     const stored = await getIdentity(rows);
     if (stored !== undefined) return { server: stored.server, log: stored.log };
     const [head] = await rows.getTogether([[treeTable, TREE_ROW]]);
+    // Reuse the ids in the name (origin) of the audit log's Merkle tree, if there is a tree.
     const [, server = randomUUID(), log = randomUUID()] = head?.value.origin.split('/') ?? [];
     const identity = placeholders.getOrInsert(rows, { server, log });
     await rows.commit(identityTable.insert(ROW_ID, identity)).catch((error: unknown) => {
@@ -67,8 +68,8 @@ export async function beginNewLog(rows: Rows, logAccepted?: number): Promise<Row
 }
 
 /**
- * Returns a warning for custody reports if the operator has begun a new log. It is needed because a new log
- * clears the other warnings about a data folder that was rolled back.
+ * Returns a warning for custody reports if the operator has begun a new log. It is needed because beginning a
+ * new audit log clears the other warnings about a data folder that was rolled back.
  */
 export async function newLogWarnings(rows: Rows): Promise<readonly string[]> {
   const time = (await rows.get(identityTable, ROW_ID))?.value.logAccepted;

@@ -1,6 +1,6 @@
 /**
- * Lets CLI commands read the audit log through the API when it is stored in PostgreSQL. A token in the data
- * folder limits this to users who could read the log's files on a single server.
+ * Lets CLI commands read the audit log through the API when it is stored in PostgreSQL. A secret token in the
+ * data folder limits this to users who could read the log's files on a single server.
  */
 import { rm } from 'node:fs/promises';
 import { randomBytes } from '../../base/crypto/random.ts';
@@ -10,8 +10,8 @@ import type { BlockJournal } from '../platform/audit/journal/journal.ts';
 import { readJournal } from './operations/read-journal.ts';
 
 /**
- * Writes a token to the data folder, and returns the operation that reads the journal for a caller who has
- * it.
+ * Writes a token to the data folder, and returns the operation that reads the audit log for a caller who has
+ * the token.
  */
 export async function offerJournal(journal: BlockJournal, data: string, closing: AsyncDisposableStack) {
   const token = randomBytes(32).toString('hex');

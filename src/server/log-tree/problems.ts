@@ -1,4 +1,7 @@
-/** The alerts about the audit log, its Merkle tree and witnesses, and the rows that contradict it. */
+/**
+ * The alerts about the audit log, its Merkle tree, the external witnesses that cosign the tree, and the
+ * database rows that contradict the log.
+ */
 
 import type { Clock } from '../../base/clock.ts';
 import { DAY_MS } from '../../base/clock.ts';
@@ -19,7 +22,7 @@ export interface WatchedLog {
   readonly audit: Pick<Audit, 'missingEntries' | 'journal'>;
   readonly freshRows: FreshRows;
   readonly tree: ServerTree;
-  /** Present if the journal is not in the data folder. */
+  /** The operation that reads the audit log. Present if the log is not in the data folder. */
   readonly journalOperation: Awaited<ReturnType<typeof offerJournal>> | undefined;
 }
 

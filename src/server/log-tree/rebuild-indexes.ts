@@ -1,6 +1,6 @@
 /**
- * Rebuilds the index tables and the usage ledger from their source tables, after the operator has accepted
- * rolled-back or missing rows: docs/operations/rollback-recovery.md.
+ * Rebuilds the index tables and the usage ledger (the totals of what each account stores) from their source
+ * tables, after the operator has accepted rolled-back or missing rows: docs/operations/rollback-recovery.md.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -19,7 +19,8 @@ export const indexesOf = ({ allTables }: Tables): readonly Index<object>[] =>
   allTables.filter((table): table is Index<object> => 'sources' in table);
 
 /**
- * Returns the job that rebuilds all indexes. It fails, and is retried, while a row that it reads is refused.
+ * Returns the job that rebuilds all indexes. It fails, and is retried, while a row that it reads contradicts
+ * the audit log.
  */
 export const indexJob = (rows: ApiProcessRows, tables: Tables, store: Store): JobHandler => ({
   destructive: false,
@@ -32,14 +33,15 @@ export const indexJob = (rows: ApiProcessRows, tables: Tables, store: Store): Jo
         for (const change of repairs.values()) await rows.commit(change).catch(ignoreConflict);
         repairs = new Map([...(await findRepairs(rows, index))].filter(([id]) => repairs.has(id)));
       }
-    // The operator has accepted only the listed rows, and that list never includes missing objects.
+    // Recount the usage, but keep the counts of objects. The operator has accepted only the listed rows, and
+    // that list never includes missing objects.
     await recountKeepingObjects({ store, rows, tables });
   },
 });
 
 /**
- * Returns the next change for each wrong entry, by id. The index is read first, so that a new entry is never
- * removed.
+ * Returns the next change for each wrong entry, by id. An index with a `vacant` value keeps unused entries
+ * with that value, instead of deleting them. The index is read first, so that a new entry is never removed.
  */
 export async function findRepairs(rows: Rows, index: Index<object>): Promise<Map<string, RowsChange>> {
   const { sources, vacant } = index;

@@ -1,8 +1,8 @@
 /**
- * Records that rows which affect authorization were changed outside the server and then repaired. A repair
- * removes the damage, but not the attacker who may have caused it, so the alert lasts until the operator
- * acknowledges it. The record is itself checked against the audit log, so removing or changing it raises the
- * same alert.
+ * Records that database rows which affect authorization were changed outside the server and then repaired. A
+ * repair removes the damage, but not the attacker who may have caused it, so the alert lasts until the
+ * operator acknowledges it. The record is itself checked against the audit log, so removing or changing it
+ * raises the same alert.
  */
 
 import { isoTime, structure, text } from '../../base/aws/operator-shapes.ts';

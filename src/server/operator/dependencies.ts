@@ -25,11 +25,11 @@ import { backupBucket } from '../settings/backup.ts';
 import type { Settings } from '../settings/settings.ts';
 
 export interface Dependency {
-  /** The key of the setting that names it. */
+  /** The name of the setting that names the service. */
   readonly Setting: string;
-  /** Its address, without credentials. */
+  /** The service's address, without credentials. */
   readonly Target: string;
-  /** Why it cannot be used. It is absent if the test passed. */
+  /** Why the service cannot be used. It is absent if the test passed. */
   readonly Problem?: string;
 }
 
@@ -82,7 +82,10 @@ async function testBucket(bucket: BucketSettings): Promise<void> {
   }
 }
 
-/** Reads both documents that a token's verification needs. The keys are often on another host. */
+/**
+ * Tests an OpenID Connect provider, by reading its discovery document and its signing keys. The keys are
+ * often on another host.
+ */
 async function testIssuer(settings: Settings, issuer: string): Promise<void> {
   const send = createFetch(issuerRoute(settings, issuer), ISSUER_LIMITS);
   const read = async (url: string): Promise<Record<string, unknown>> => {
@@ -106,8 +109,8 @@ async function testIssuer(settings: Settings, issuer: string): Promise<void> {
 }
 
 /**
- * Tests that a witness is reachable. It refuses a GET, but any such response is enough. The status reports
- * missing cosignatures.
+ * Tests that a witness (an external service that cosigns the audit log) is reachable. A witness refuses a
+ * GET, but such a response is enough. `lockholm status` reports missing cosignatures.
  */
 async function testWitness(settings: Settings, url: string): Promise<void> {
   const { status } = await witnessFetch(settings)(submissionUrl(url), {

@@ -1,5 +1,6 @@
 /**
- * Tracks the state of the engines, from messages of the supervisor and of the socket pairs to the engines.
+ * Tracks the state of the engines, from messages of the supervisor and of the socket pairs to the engines. A
+ * *lane* names one of the two engines: `fast` or `slow`.
  */
 import type { Lane } from '../../keys/engine/protocol/ipc.ts';
 

@@ -1,6 +1,6 @@
 /**
  * Registers the operator subsystem, whose operations cover the whole server: status, clock, settings,
- * accounts, custodians and custody reports.
+ * accounts, multi-party approval and custody reports.
  */
 
 import { nodeHostTable } from '../custody/collect/machines/node-hosts.ts';
@@ -66,7 +66,8 @@ const operatorOperations = ({
   eraseStorage(
     hasHistory,
     rows,
-    // Rewriting a corrupt database would drop the rows that the damage hides.
+    // Verify the database first, because rewriting a corrupt database would drop the rows that the damage
+    // hides.
     () => parts.store.verify().then(() => parts.store.eraseAll()),
     () => clock.now(),
   ),

@@ -28,19 +28,23 @@ import type { TrustEntry } from './tls/trust-list.ts';
 export interface OperatorParts extends GateParts {
   readonly rows: ApiProcessRows;
   readonly store: Pick<Store, 'usage' | 'readSnapshot' | 'get' | 'position' | 'eraseAll' | 'verify'>;
+  /** The totals of what each account stores. */
   readonly ledger: Pick<Ledger, 'blocks'>;
   readonly tables: Tables;
   readonly engine: Engine;
   readonly clock: Clock;
+  /** The audit log. */
   readonly journal: Pick<Journal, 'size' | 'lastTime' | 'catchUp'>;
-  /** How many entries were missing from the end of the journal at startup, according to the store. */
+  /** How many entries were missing from the end of the audit log at startup, according to the database. */
   readonly missingEntries: number;
+  /** The audit log's Merkle tree. */
   readonly tree: Pick<ServerTree, 'status' | 'beforeAction' | 'confirmed'>;
   readonly server: ServerFacts;
   readonly backup: () => Promise<BackupStatus>;
   readonly engines: () => readonly EngineState[];
   readonly hsms: () => Promise<HsmStatus>;
   readonly jobs: Pick<JobRunner, 'status'>;
+  /** Detects jumps of the clock. */
   readonly clockGuard: Pick<ClockGuard, 'acknowledgeClock' | 'trustedTime' | 'unconfirmedMs'>;
 }
 
@@ -66,17 +70,20 @@ export interface ServerFacts {
   readonly started: number;
   /** Returns the URL that clients use. It is available once the server is listening. */
   readonly endpoint: () => string;
-  /** Returns the URL for other machines, or `given`, and the CA that it needs: tls/remote-endpoint.ts. */
+  /**
+   * Returns the URL for other machines, or `given`, and the CA that clients must trust there:
+   * tls/remote-endpoint.ts.
+   */
   readonly remoteEndpoint: (given?: string) => Promise<{ readonly endpoint: string; readonly ca?: string }>;
   /** The default Region in generated client profiles. */
   readonly region: string;
   readonly data: string;
   readonly seal: CallSeal;
-  /** Returns the currently declared facts. */
+  /** Returns what the operator has declared for the custody report, such as who hosts the server. */
   readonly facts: () => readonly Declared[];
   /** The items of `web-identity-keys` that are in force. */
   readonly issuerFiles: () => readonly IssuerFile[];
-  /** Returns the values that are in force. */
+  /** Returns the access settings that are in force. */
   readonly access?: () => AccessSettings;
   readonly sandbox?: () => Promise<SandboxStatus>;
   /** The URL of metrics and probes, if they are served. */
@@ -99,6 +106,6 @@ export interface ServerFacts {
   readonly measureDisks: () => readonly DiskSpace[];
   /** Describes a disk that is full, or too full for uploads. */
   readonly diskProblem: () => string | undefined;
-  /** Describes the calls that are being throttled to save journal space. */
+  /** Describes the calls that are being throttled to save space in the audit log. */
   readonly throttling: () => string | undefined;
 }

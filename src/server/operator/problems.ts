@@ -1,6 +1,6 @@
 /**
  * Detects the health problems of the server as a whole, for `lockholm status` and the alerts: those of its
- * machine, database, nodes, listeners, settings and custodians.
+ * machine, database, nodes, listeners, settings and multi-party approval.
  */
 
 import type { DiskSpace } from '../../base/files/disk-gauge.ts';
@@ -23,8 +23,10 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly isStarting: () => boolean;
   readonly rows: Rows;
   readonly pipeline: Pick<Pipeline, 'unready'>;
+  /** The limit on how much of the audit log one account may write. */
   readonly budget: Pick<JournalBudget, 'problem'>;
   readonly failures: Pick<FailedAuthentication, 'problem'>;
+  /** The state of the engines and of the key host. */
   readonly watch: Pick<EngineWatch, 'unready' | 'keyHostProblem'>;
   readonly jobs: Pick<LeaderJobs, 'status'>;
   readonly disks: Pick<DiskSpaceMonitor, 'problem'>;
@@ -33,8 +35,10 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly refreshDisks: () => Promise<void>;
   readonly erasureProblem: () => string | undefined;
   readonly trust: Pick<TrustList, 'api' | 'entries'>;
+  /** Returns the settings that are not applied, because the custodians have not approved them. */
   readonly custodians: { heldBack(): readonly string[] };
   readonly backups: { differsFromLeader(): Promise<boolean> };
+  /** The scrub is the background check that finds and repairs damage. */
   readonly scrub: { failingChecks(): Promise<readonly string[]> };
   readonly health: NodeHealth;
   readonly sharedSettings: Pick<SharedSettings, 'differing'>;

@@ -12,11 +12,11 @@ import type { Settings } from '../settings/settings.ts';
 export const sandboxShape = structure({
   /** `on`, `off` by the settings, or `unavailable` on this system. */
   State: text,
-  /** The version of Landlock, or 0. */
+  /** The version of Landlock, the kernel's sandbox, or 0 if it is not in use. */
   Abi: count,
-  /** The seals that the API process could read at its start. */
+  /** The seal files that the API process could read at its start, although it should not. */
   Readable: listOf(text),
-  /** The seals, settings and programs that it could write. */
+  /** The seal files, settings and programs that the API process could write, although it should not. */
   Writable: listOf(text),
   /** The folder of the server's HSMs, if there are any and the API process can read or write their files. */
   ExposedHsms: listOf(text),
@@ -45,7 +45,8 @@ export async function describeSandbox(settings: Settings): Promise<SandboxStatus
   const { abi = 0, readable = [], writable = [] } = ownConfinement ?? {};
   const isOff = settings.sandbox === 'off' || settings.dev;
   const home = findHsmHome(settings);
-  // The launcher reports real paths.
+  // `probes` are the paths with which the launcher tests access to the HSMs' folder. It reports them with
+  // symbolic links resolved.
   const probes = hsmHomeProbes(settings).flatMap((path) => (existsSync(path) ? realpathSync(path) : path));
   const isProbe = (path: string): boolean => probes.includes(path);
   const isReached = home === settings.data || [...readable, ...writable].some(isProbe);

@@ -1,7 +1,7 @@
 /**
  * The service behind the operator's socket. Its calls go through the same pipeline as all others, with a
- * caller of type Operator, and are journalled under OPERATOR_ACCOUNT. A second way to change accounts would
- * bypass validation and the journal.
+ * caller of type Operator, and are recorded in the audit log under OPERATOR_ACCOUNT. A separate way to change
+ * accounts would bypass validation and the audit log.
  */
 
 import type { Operation, Service } from '../../base/aws/call.ts';
@@ -11,7 +11,10 @@ import { OPERATOR_EVENTS } from '../platform/service/server-event.ts';
 import type { EnforcingParts } from './custodians/gate.ts';
 import { enforceApproval } from './custodians/gate.ts';
 
-/** Builds the service, in which every covered operation needs its approval. Throws on a duplicate name. */
+/**
+ * Builds the service, and enforces multi-party approval for the operations that require it. Throws on a
+ * duplicate name.
+ */
 export function operatorService(parts: EnforcingParts, all: readonly OperatorOperation[]): Service {
   const operations = new Map<string, Operation>();
   for (const operation of all.flatMap((one) => enforceApproval(one, parts))) {

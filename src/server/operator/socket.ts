@@ -15,6 +15,7 @@ const SOCKET = 'operator.sock';
  * `{"socket": "<path>"}`.
  */
 const POINTER = 'operator.json';
+/** The permission bits of the group and of other users. */
 const OTHERS = 0o077;
 
 const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_SOCKET_PATH;
@@ -32,7 +33,8 @@ export async function placeOperatorSocket(
   const path = join(folder, SOCKET);
   if (folder !== data)
     await replaceFileDurably(join(data, POINTER), `${JSON.stringify({ socket: path })}\n`, 0o600);
-  // The temporary path is no longer than the final one, so it also fits into sun_path.
+  // The temporary path is no longer than the final one, so it also fits the limit on the length of a socket's
+  // path.
   const making = await mkdtemp(join(folder, 'o-'));
   try {
     const unnamed = join(making, 's');
@@ -58,10 +60,10 @@ export async function findOperatorSocket(data: string): Promise<string | undefin
 }
 
 /**
- * Returns the folder for the socket: the data folder, or a private temporary one, which it creates. The name
- * follows from the data folder's path, so that the supervisor can allow it in the API process's sandbox
- * without trusting the pointer file, which the API process writes. A name that another user has taken is
- * skipped.
+ * Returns the folder for the socket: the data folder, or else, if that path is too long, a private temporary
+ * folder, which this function creates. The name follows from the data folder's path, so that the supervisor
+ * can allow it in the API process's sandbox without trusting the pointer file, which the API process writes.
+ * A name that another user has taken is skipped.
  */
 export function prepareSocketFolder(data: string): string {
   if (fits(join(data, SOCKET))) return data;

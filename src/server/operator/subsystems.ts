@@ -1,5 +1,6 @@
 /**
- * The only list of the subsystems that are not AWS services, and the tables and problems that follow from it.
+ * The only list of the subsystems that are not AWS services. A subsystem is a part of the API process that
+ * declares its own database tables, jobs, operator operations and health problems.
  */
 
 import { backupSubsystem } from '../backup/index.ts';

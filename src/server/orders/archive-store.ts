@@ -38,7 +38,7 @@ export interface ArchiveStore {
 }
 
 const PIECE_BYTES = MIB / 2;
-/** An archive leaves this much disk space to the database and the journal. */
+/** The disk space that an archive must leave free for the database and the audit log. */
 const RESERVE_BYTES = 128 * MIB;
 const PIECES_PER_DELETE = 64;
 
@@ -86,7 +86,10 @@ const PIECES = 'lockholm.order_archive WHERE lockholm.require_primary() AND orde
 const INSERT = `INSERT INTO lockholm.order_archive
   SELECT $1::text, $2::integer, $3::bigint, $4::bytea FROM lockholm.require_durability() ON CONFLICT DO NOTHING`;
 const READ = `SELECT start::float8, bytes FROM ${PIECES} AND attempt = $2 AND start <= $3 ORDER BY order_archive.start DESC LIMIT 1`;
-/** The last piece goes first, so that an interrupted removal still shows as stored, and can be repeated. */
+/**
+ * Deletes some pieces of an archive. The last piece goes first, so that an interrupted removal still shows as
+ * stored, and can be repeated.
+ */
 const DELETE = `DELETE FROM lockholm.order_archive WHERE order_id = $1 AND (attempt, start) IN
   (SELECT attempt, start FROM ${PIECES} AND attempt <= $2 ORDER BY attempt DESC, start DESC LIMIT ${PIECES_PER_DELETE})`;
 

@@ -9,7 +9,10 @@ import { printable } from '../../base/text/printable.ts';
 import { ItemWithheld, type Withholding } from '../platform/service/disclosure.ts';
 import { itemName, itemNumber, type ListedItem, type Order, type Tally } from './records.ts';
 
-/** A tar header needs the member's size, so the manifest is written in parts that fit in memory. */
+/**
+ * The number of lines in each part of the manifest, the list of all items. A tar header needs the member's
+ * size, so the manifest is written in parts that fit in memory.
+ */
 const MANIFEST_LINES = 1000;
 const ZEROS_BYTES = 64 * 1024;
 
@@ -29,6 +32,9 @@ interface Outcome {
 
 /** Adds items to a tar stream, and writes their manifest and the order's summary. */
 export class ArchiveWriter {
+  /**
+   * The numbers of items with content and of withheld items (`statements`), and the bytes of content so far.
+   */
   readonly tally: Tally = { content: 0, statements: 0, bytes: 0 };
   readonly #tar: TarPackController;
   readonly #manifest: string[] = [];
@@ -38,7 +44,10 @@ export class ArchiveWriter {
     this.#tar = tar;
   }
 
-  /** Adds the item's content. If `chunks` throws ItemWithheld, it adds and returns the statement. */
+  /**
+   * Adds the item's content. If `chunks` throws ItemWithheld, it adds and returns the statement of why the
+   * item is withheld.
+   */
   async add(item: ListedItem, chunks: AsyncIterable<Uint8Array>): Promise<Withholding | undefined> {
     const number = ++this.#number;
     const name = itemName(item);
@@ -66,7 +75,8 @@ export class ArchiveWriter {
     let member: Member | undefined;
     try {
       for await (const chunk of chunks) {
-        // The plaintext of a given ciphertext is one chunk, whose size was not known before.
+        // The plaintext of a ciphertext that the authority supplied is one chunk, whose size was not known
+        // before.
         member ??= new Member(this.#tar, path, item.ciphertext ? chunk.length : item.size);
         this.tally.bytes += chunk.length;
         await member.write(chunk);

@@ -1,4 +1,8 @@
-/** Validation that the operations on legal orders share. The "rules" are the custodians' approval rules. */
+/**
+ * Validation that the operations on legal orders share. A legal order makes the server disclose a tenant's
+ * content to an authority. The *rules* are those of multi-party approval, and *notice* is the notification of
+ * the tenant.
+ */
 
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { DAY_MS, parseIsoDate } from '../../base/clock.ts';
@@ -54,7 +58,7 @@ export async function checkPendingDelays(rows: Rows, { actions, maxNoticeDelayDa
   }
 }
 
-/** Returns the name of an order's archive. Rejects unless the order is produced. */
+/** Returns the name of an order's archive. Rejects unless the archive has been produced. */
 export async function requireProduced(rows: Rows, id: string): Promise<ArchiveName> {
   const { value } = await requireOrder(rows, id);
   if (value.state !== 'produced') throw validationError(`Order ${id} is ${value.state}, and has no archive.`);

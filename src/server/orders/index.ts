@@ -1,6 +1,6 @@
 /**
- * Registers the tables, jobs and operations for legal orders. With the custodians' approval, an order
- * discloses a tenant's content to an authority, and the tenant is notified: docs/audit/legal-orders.md.
+ * Registers the tables, jobs and operations for legal orders. With multi-party approval, an order discloses a
+ * tenant's content to an authority, and the tenant is notified: docs/audit/legal-orders.md.
  */
 
 import { messageOf } from '../../base/errors.ts';
@@ -92,7 +92,7 @@ export async function startOrders(apiProcess: OrdersStart): Promise<OrderParts> 
   };
 }
 
-/** Deletes the list of an order that failed to open, or was rejected before approval. */
+/** Deletes the list of items of an order that failed to open, or was rejected before approval. */
 async function clearList({ rows }: OrderParts, id: string): Promise<void> {
   const order = (await rows.get(orderTable, id))?.value;
   if (order?.state === 'open' || order?.approved !== undefined) return;

@@ -22,8 +22,8 @@ import type { ListedItem, Order, OrderItem } from './records.ts';
 import { itemName, itemsOf, itemTable, orderTable, requireOrder } from './records.ts';
 
 /**
- * Gives notice if it is due at `now`. Each step is idempotent, so running it again after a crash completes
- * it.
+ * Notifies the tenant if that is due at `now`. Each step is idempotent, so running the function again after a
+ * crash completes the notification.
  */
 export async function giveNotice(parts: OrderParts, id: string, now: number, signal: AbortSignal) {
   const order = await retryConflicts(() => announce(parts, id, now));

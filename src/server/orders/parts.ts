@@ -1,4 +1,4 @@
-/** The parts of the server that legal orders use. */
+/** The progress of an order's archive: the bytes written so far, and the reason for the last failure. */
 
 import type { Rows } from '../platform/database/rows-contract.ts';
 import type { RunningService } from '../platform/service/host.ts';
@@ -11,6 +11,9 @@ interface Progress {
   readonly failure?: string;
 }
 
+/**
+ * The parts of the server that legal orders use. A legal order discloses a tenant's content to an authority.
+ */
 export interface OrderParts extends EventParts {
   readonly rows: Rows;
   readonly archives: ArchiveStore;

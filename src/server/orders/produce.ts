@@ -60,6 +60,7 @@ const beginAttempt = (parts: OrderParts, id: string): Promise<Order> =>
     return order;
   });
 
+/** Whether the server was restored after the order's approval. Every restore changes the audit log's id. */
 async function wasRestored({ rows }: OrderParts, { actions: [id = ''] }: Order): Promise<boolean> {
   const { statement } = assertDefined(await rows.get(actionTable, id), 'approved action').value;
   return statement.log !== (await ensureIdentity(rows)).log;
@@ -116,7 +117,7 @@ async function writeArchive(parts: OrderParts, order: Order, signal: AbortSignal
     await Promise.all([saving, packing]);
     return { ...archive.tally, sha256: hash.digest('hex') };
   } catch (error) {
-    // Each side may be waiting for the other.
+    // Abort the stream, because the writer and the packer may each be waiting for the other.
     controller.error(error);
     await Promise.allSettled([saving, packing]);
     throw error;

@@ -22,8 +22,8 @@ export async function* readItem(
   order: Order,
   { id, value: { listed } }: Stored<OrderItem>,
 ): AsyncGenerator<Uint8Array> {
-  // The approval was for a list in which this item is withheld, so withhold it even if its key is usable
-  // again.
+  // Withhold an item that was listed as withheld, even if its key is usable again, because the approval was
+  // for that list.
   if (listed.withheld) throw new ItemWithheld(listed.withheld);
   const keys = new Set<string>();
   const decrypt: Decrypt = async (ciphertext) => {
@@ -32,6 +32,8 @@ export async function* readItem(
     await parts.journal.append(orderEvent(parts, order, 'OrderKeyUsed', {}, { resources: [keyArn] }));
     return plaintext;
   };
+  // Starts at -1, so that the read is recorded even if it uses no key. It is recorded again after each new
+  // key.
   let recordedKeys = -1;
   for await (const chunk of chunksOf(parts, order, listed, decrypt)) {
     if (recordedKeys < keys.size)
@@ -56,7 +58,7 @@ async function* chunksOf(
   if (item.size === 0) yield new Uint8Array();
 }
 
-/** Returns data keys that can only be unwrapped, by `decrypt`. */
+/** Returns the interface through which services get data keys. It can only decrypt them, with `decrypt`. */
 export const dataKeysOf = (decrypt: Decrypt): DataKeys =>
   new DataKeys(async (operation, _call, input) => {
     if (operation !== 'Decrypt') throw new TypeError('an order can only decrypt');

@@ -1,6 +1,6 @@
 /**
- * The tables of legal orders and their items, which only the operator can read. Tenants see only the records
- * in server/platform/service/custodians/notices.ts.
+ * The tables of legal orders (which disclose a tenant's content to an authority) and their items. Only the
+ * operator can read them. Tenants see only the records in server/platform/service/custodians/notices.ts.
  */
 
 import { createHash } from 'node:crypto';
@@ -28,12 +28,14 @@ export interface Order {
   readonly terms: OrderTerms;
   readonly state: (typeof orderStates)[number];
   readonly opened: number;
+  /** The totals and the hash of the list of items. */
   readonly list: Tally & { readonly hash: string };
   /** When the tenant must be notified. Absent if the notice is not delayed. */
   readonly noticeDue?: number;
   /** The ids of the approved actions: the production, then each further delay. */
   readonly actions: readonly string[];
   readonly approved?: number;
+  /** When the tenant was notified. */
   readonly noticed?: number;
   readonly rejection?: string;
   readonly archive?: Tally & { readonly sha256: string };
@@ -43,7 +45,7 @@ export interface Order {
 
 /** An item as the approvers saw it. It never changes. */
 export interface ListedItem extends DisclosureItem {
-  /** The ARN of the resource, or of the key of a given ciphertext. */
+  /** The ARN of the resource, or of the key of a ciphertext that the authority supplied. */
   readonly resource: string;
   readonly region: Region;
   readonly ciphertext?: GivenCiphertext;
@@ -78,7 +80,7 @@ export const archiveName = ({ terms, attempt = 0 }: Order): ArchiveName => ({ or
 
 export const MAX_ITEMS = 999_999;
 
-/** Items are numbered from 1. */
+/** Formats an item's number, which starts at 1. */
 export const itemNumber = (number: number): string => String(number).padStart(6, '0');
 export const itemRowId = (order: string, number: number): string => `${order}/${itemNumber(number)}`;
 export const itemsOf = (rows: Rows, order: string) => scanAll(rows, itemTable, `${order}/`);

@@ -23,8 +23,8 @@ const SERVICE_DATA_KEY: Withholding = {
 };
 
 /**
- * Returns a resource's row and its type's disclosure methods, or undefined if the account has no such
- * resource.
+ * Returns a resource's row and the methods with which its type lists and reads items for an order, or
+ * undefined if the account has no such resource.
  */
 export async function findResource({ services, rows }: OrderParts, arn: string, scope: AccountRegion) {
   for (const { definition, started } of services)
@@ -103,6 +103,7 @@ export async function listCiphertext(
   return { ...item, resource: keyArn, region: key.region, ciphertext, ...(withheld && { withheld }) };
 }
 
+/** Returns the reason why an item with this encryption cannot be disclosed, if there is one. */
 async function obstacleOf({ keys }: OrderParts, account: AccountId, protection: Protection) {
   if (protection.by === 'kms') return keys.obstacle(account, protection.keyArn, protection.materialId);
   return protection.by === 'customer' ? CUSTOMER_KEY : undefined;

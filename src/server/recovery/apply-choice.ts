@@ -3,7 +3,8 @@
  * rolled back: either roll the database forward from the backup, or keep it as it is.
  *
  * In both cases the database then counts as restored. A new audit log begins, and all accounts are suspended
- * until the custodians approve. Until then, nothing outside the database is changed.
+ * until the server is promoted, which may need multi-party approval. Until then, nothing outside the database
+ * is changed.
  */
 import { rm } from 'node:fs/promises';
 import { pendingRestorePath, recoveryChoicePath } from '../../base/files/data-files.ts';
@@ -25,8 +26,8 @@ import { applyPoints, findMissed } from './roll-forward.ts';
 import { readLiveNodes, readStoredState, reportedLosses, type StoredState } from './stored-state.ts';
 
 /**
- * Applies the choice, and writes the pending restore to the data folder `data`. It is safe to repeat after a
- * crash or an outage, because the choice's file is removed last.
+ * Applies the choice, and writes a file to the data folder `data`, which makes the next start complete the
+ * restore. It is safe to repeat after a crash or an outage, because the choice's file is removed last.
  * @throws BackupError if the choice is not possible. The choice's file is then removed too.
  */
 export async function applyRecoveryChoice(
@@ -46,9 +47,9 @@ export async function applyRecoveryChoice(
 }
 
 /**
- * Opens the gate (the check for lost commits) without comparing histories, because the restore will suspend
- * all accounts. Returns undefined if that restore was already promoted, so that a leftover file cannot end
- * recovery mode.
+ * Opens the gate, which blocks all nodes until the database is checked for lost commits. It skips that check,
+ * because the restore will suspend all accounts. Returns undefined if that restore was already promoted, so
+ * that a leftover file cannot end recovery mode.
  */
 export const openForRestore = (
   { id }: PendingRestore,
@@ -71,19 +72,20 @@ async function markRestored(
   const state = await readStoredState(inside, parts.postgres, parts.engine);
   if (state === undefined)
     throw new BackupError('target', 'the database is empty, so there is nothing to recover');
-  // With a reused id, the first start would treat the restore as complete, and suspend no account.
+  // Refuse a reused id, with which the first start would treat the restore as complete, and suspend no
+  // account.
   if (state.restore?.id === id) throw new BackupError('target', 'this choice was carried out before');
   if (inside.head.isOpen && (await readLiveNodes(inside, parts.clock.now())).length > 0)
     throw new BackupError('target', 'the database has running nodes: stop them all, and wait ten seconds');
   const point = way === 'forward' ? await rollForward(state, newest, parts) : undefined;
   const own = BigInt(inside.head.position);
   const rolled = BigInt(point?.summary.position ?? 0);
-  // The repository may lack revocations that were acknowledged in its outage. The accounts then stay
-  // suspended.
+  // The repository may lack revocations that were acknowledged while it was unavailable. If a node has seen
+  // such a change, the accounts stay suspended.
   const after = point && (await readStoredState(inside, parts.postgres, parts.engine));
   const isUpToDate = after !== undefined && !(await reportedLosses(after)).includes('decisions');
-  // The first start cannot check the rows that are in no backup, so delete those that could affect a
-  // decision.
+  // The first start cannot check the rows that are in no backup, so delete those that could affect an
+  // authorization.
   await resetChangeFeed(
     inside,
     [...emptiedTables(parts.tables), sharedSettingsTable.name, progressTable.name],
@@ -91,7 +93,8 @@ async function markRestored(
   );
   await recordRestore(inside, id);
   await acceptLostCommits(inside);
-  // Keep the nodes' reports until the choice is removed, so that a retry gets the same result.
+  // Close the gate instead of deleting the nodes' reports of what they have seen. The reports must stay until
+  // the choice is removed, so that a retry gets the same result.
   await closeGate(inside);
   return {
     format: 2,

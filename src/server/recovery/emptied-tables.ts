@@ -7,8 +7,9 @@ import { claimTable } from '../services/s3/index.ts';
 import { sharedSettingsTable } from '../settings/shared-row.ts';
 
 /**
- * These tables are in no backup, but survive a roll forward, because they describe the database and its
- * bucket. The other such tables are emptied: an outdated row in one could cause a live object to be deleted.
+ * The tables that are in no backup, but are kept when a database is rolled forward from the backup, because
+ * they describe the database and its bucket. The other such tables are emptied, because an outdated row in
+ * them could cause a live object to be deleted.
  */
 const KEPT: readonly Table<object>[] = [
   claimTable,
@@ -19,8 +20,8 @@ const KEPT: readonly Table<object>[] = [
 ];
 
 /**
- * Returns the names of the tables that are emptied when the database is rolled forward. The scrub deletes
- * their damaged rows.
+ * Returns the names of the tables that are emptied when the database is rolled forward. The background check
+ * for damage (the scrub) deletes damaged rows of these tables instead of repairing them.
  */
 export const emptiedTables = ({ allTables }: Pick<Tables, 'allTables'>): readonly string[] =>
   allTables.filter((table) => table.backup === 'never' && !KEPT.includes(table)).map(({ name }) => name);

@@ -1,6 +1,7 @@
 /**
  * Finds the newest recovery point in the backup repository. Before nodes use a database that may have been
- * rolled back, reconciler.ts compares the database with this recovery point.
+ * rolled back, reconciler.ts compares the database with this recovery point. Until that is done, the *gate*
+ * blocks all other use of the database.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../../base/clock.ts';
@@ -22,7 +23,7 @@ import type { StoredState } from './stored-state.ts';
 export interface ReconcilerParts {
   readonly postgres: PostgresStore;
   /**
-   * A connection whose statements MUST NOT wait at the gate, because they are used to decide whether it
+   * A connection whose SQL statements MUST NOT wait at the gate, because they are used to decide whether it
    * opens.
    */
   readonly database: Database;
@@ -64,8 +65,9 @@ export async function findNewest(
 }
 
 /**
- * Returns the inputs for a roll forward. Returns undefined if the server is a restore drill, or if the
- * recovery point belongs to another server. The continuous backup reports such a recovery point later.
+ * Returns the inputs for a roll forward, which applies the recovery points that the database lacks. Returns
+ * undefined if the server was restored and is not yet promoted, or if the recovery point belongs to another
+ * server. The continuous backup reports such a recovery point later.
  */
 export async function rollPartsFor(
   { repository, tables }: ReconcilerParts,
@@ -91,7 +93,7 @@ export async function rollPartsFor(
 
 /**
  * Describes an error of the repository, which the next attempt will read again. Rethrows errors of the
- * database, the journal or an engine.
+ * database, the audit log or an engine.
  */
 export function repositoryProblem(error: unknown): { readonly problem: string } {
   if (error instanceof CodedError) throw error;

@@ -1,6 +1,6 @@
 /**
  * Keeps a running node's history up to date. The history records what the node has seen in the database, so
- * that a rollback can be detected: see server/history/history.ts.
+ * that a rollback can be detected: server/history/history.ts.
  *
  * A change to a key or a permission is committed first, then backed up, and only then acknowledged. Under
  * load, a failover nearly always interrupts a change that is in no recovery point yet. Its caller gets an
@@ -23,7 +23,9 @@ import type { Rows } from '../platform/database/rows-contract.ts';
 export interface NodeHistoryParts {
   readonly file: HistoryFile;
   readonly postgres: PostgresStore;
+  /** The audit log. */
   readonly journal: BlockJournal;
+  /** Follows the audit log's record of the rows that authorization depends on. */
   readonly rowLog: RowLog;
   readonly rows: Rows;
   readonly clock: Clock;
@@ -43,10 +45,10 @@ export class NodeHistory {
   #history: History;
   #decided: Decision | undefined;
   /**
-   * Whether the audit log's row states have been incomplete since startup. If so, the last decision that the
-   * node has read may be older than the one in its history, and must not replace it. Otherwise an attacker
-   * with write access to the database could hide a revocation in a damaged block, and roll it back once the
-   * history no longer has it.
+   * Whether the node has been unable to read a part of the audit log since startup. If so, the last change
+   * that the node has read may be older than the decided one in its history, and must not replace it.
+   * Otherwise an attacker with write access to the database could hide a revocation in a damaged block, and
+   * roll it back once the history no longer has it.
    */
   #isHeld: boolean;
 
@@ -57,7 +59,7 @@ export class NodeHistory {
 
   /**
    * Starts a history that replaces that of the previous run. The previous history MUST already have been
-   * compared with the database, and any gap recorded.
+   * compared with the database, and any lost events recorded.
    */
   static async begin(parts: NodeHistoryParts): Promise<NodeHistory> {
     const { file, postgres, journal, clock } = parts;
@@ -94,6 +96,7 @@ export class NodeHistory {
     if (this.#isHeld || !this.isUndecided) return;
     const decided = rowLog.lastDecision;
     await backedUp();
+    // This query confirms that the database still has the change.
     await postgres.position();
     this.#history = { ...this.#history, decided };
     await this.save();

@@ -15,12 +15,13 @@ import type { RowAuthenticator } from '../platform/database/rows-contract.ts';
 
 const MAC_MAX = 64;
 
+/** Returns the data that a gap's MAC covers. */
 const factsOf = ({ number, from, to, isRolledForward, leaves }: Gap) =>
   macFacts('log/gap', 'pending', Buffer.from(JSON.stringify([number, from, to, isRolledForward, leaves])));
 
 /**
- * Returns the pending gap, or null if there is none or it is forged. In that case, any node that has detected
- * the loss stores the gap again.
+ * Returns the pending gap, or null if there is none or it is forged. Ignoring a forged gap is safe, because
+ * any node that has detected the loss stores the gap again.
  */
 export async function readPendingGap(
   { head }: InsideGate,
@@ -60,7 +61,7 @@ export async function noteGap(
 }
 
 /**
- * Returns the approximate time of the last event at or before `time`. That need not be the journal's last
+ * Returns the approximate time of the last event at or before `time`. That need not be the audit log's last
  * event, because other nodes may have kept writing after the loss.
  */
 export async function lastEventUpTo(journal: LogSnapshot, time: number): Promise<number> {

@@ -7,9 +7,12 @@
  *
  * Each node stores a report with its *history*, which records what the node has seen in the database. If all
  * running nodes find everything that they have seen, the gate opens immediately. Otherwise the database is
- * compared with the backup repository, and is rolled forward if the repository is ahead. The outcome depends
- * on what is still missing. Lost events are recorded as a gap in the audit log. A lost change to a key or a
- * permission puts the server in recovery mode.
+ * compared with the backup repository, and is *rolled forward* (the missing recovery points are applied) if
+ * the repository is ahead. The outcome depends on what is still missing. Lost events are recorded as a gap in
+ * the audit log. A lost change to a key or a permission puts the server in recovery mode.
+ *
+ * The database's *head* is the row with its id, its position in the list of changes, and the state of the
+ * gate.
  */
 
 import { isoTime } from '../../base/aws/operator-shapes.ts';
@@ -62,8 +65,8 @@ export interface NodeReport {
   /** The nodes that this node has seen running. */
   readonly nodes: readonly string[];
   /**
-   * Returns whether a store has every block that this API process has read. Absent if the process has just
-   * started.
+   * Returns whether a database has every block of the audit log that this API process has read. Absent if the
+   * process has just started.
    */
   readonly isContinuedBy?: (store: JournalStore) => Promise<boolean>;
 }
@@ -86,8 +89,8 @@ export type Outcome =
  */
 const REPORTS_MS = 2000;
 /**
- * If the repository is the reason for recovery mode, a report with this name is stored. The report also keeps
- * the nodes that have no repository in recovery mode.
+ * The name of the report that is stored if the repository is the reason for recovery mode. That report also
+ * keeps the nodes that have no repository in recovery mode.
  */
 const REPOSITORY_REPORT = 'repository';
 /**
@@ -122,9 +125,9 @@ export class Reconciler {
     });
     if (passed !== undefined && passed !== 'loss') return passed;
     const reported = await enterGate(database, async (inside): Promise<Outcome | undefined> => {
-      // If another node has opened the gate meanwhile, it may be numbering batches. A batch that moves
-      // between two reads would look lost, so leave the decision to the next inspection, which reads a
-      // consistent snapshot.
+      // If another node has opened the gate meanwhile, it may be moving batches of new events into the audit
+      // log. A batch that moves between two reads would look lost, so leave the decision to the next attempt,
+      // which reads a consistent snapshot.
       if (inside.head.isOpen && passed === undefined) return { is: 'waiting' };
       return this.#report(inside);
     });
@@ -139,13 +142,14 @@ export class Reconciler {
 
   /**
    * Returns this node's history if it is about this database. If the node has not served yet, its folder may
-   * come from another database. The log's id is compared too, because the head's id has no MAC.
+   * come from another database. The audit log's id is compared too, because the head's id has no MAC.
    */
   #historyFor(head: GateHead, log?: string): History | undefined {
     const { history, wasServing } = this.#own;
     return wasServing || history?.commit.id === head.id || history?.log === log ? history : undefined;
   }
 
+  /** Returns the outcome for a database that no server has used yet. */
   #passEmpty(head: GateHead): Outcome {
     if (this.#historyFor(head) === undefined) return { is: 'open', head, gap: null, isIntact: false };
     const reason =
@@ -217,6 +221,10 @@ export class Reconciler {
     return this.#open(inside, gap, false);
   }
 
+  /**
+   * Compares the database with the repository and the nodes' reports, rolls it forward if possible, and opens
+   * the gate or enters recovery mode.
+   */
   async #decide(inside: InsideGate, newest: Archive<RecoveryPoint> | undefined): Promise<Outcome> {
     const found = await this.#read(inside);
     // Another node may have opened the gate meanwhile.
@@ -256,8 +264,11 @@ export class Reconciler {
     const hasLost = ahead !== undefined || losses.some((loss) => loss !== 'nothing');
     // A node that has not reported may have answered calls in the lost time.
     const isGap = ahead !== undefined || losses.includes('events') || (hasLost && !isComplete);
+    // `leaves` is the hash of the newest recovery point if the missing points were skipped instead of
+    // applied.
     if (roll && ahead?.leaves) {
-      // Move the change feed past the newest recovery point, so that the next point includes all rows.
+      // Move the database's position past the newest recovery point, so that the next point includes all
+      // rows.
       const position = [inside.head, roll.newest.summary]
         .map((each) => BigInt(each.position))
         .reduce((a, b) => (a > b ? a : b));
@@ -336,7 +347,10 @@ export async function recoveryModeForRepository(database: Queryable, point: numb
   await closeGate(database);
 }
 
-/** Makes every node check the database before it writes again, and returns the head. */
+/**
+ * Makes every node check the database before it writes again, and returns the head. This opens the gate, and
+ * deletes the reports.
+ */
 export async function countOpening(inside: InsideGate): Promise<GateHead> {
   await inside.query('DELETE FROM lockholm.report');
   await inside.query('UPDATE lockholm.head SET opening = opening + 1');

@@ -1,11 +1,12 @@
 /**
- * Rolls a cluster's database forward to the newest recovery point in its backup repository, after a failover
- * has lost commits. It runs in the transaction of the gate, which blocks other nodes: see reconciler.ts.
+ * Rolls a high-availability cluster's database forward to the newest recovery point in its backup repository,
+ * after a failover has lost commits. It runs in the transaction that holds the *gate*, which blocks other
+ * nodes from the database (reconciler.ts).
  *
  * The database's state lies between two recovery points. The later recovery points contain every row that has
  * changed since the first of the two, and the rest of the audit log. Applying them therefore gives exactly
- * the state of the newest one, unless the database has changes that they lack. That is checked while they are
- * applied. Every recovery point is authenticated, and is chained to the next by its hash.
+ * the state of the newest recovery point, unless the database has changes that they lack. That is checked
+ * while they are applied. Every recovery point is authenticated, and is chained to the next by its hash.
  */
 import { hash } from 'node:crypto';
 import { randomUUID } from '../../base/crypto/random.ts';
@@ -43,7 +44,7 @@ export interface RollParts {
   readonly source: SealedSource;
   readonly tables: Tables;
   readonly log: LogParts;
-  /** The journal as the gate found it. */
+  /** The audit log before the roll forward. */
   readonly journal: LogSnapshot;
 }
 
@@ -55,8 +56,8 @@ export interface MissedRecoveryPoints {
 
 const PAGE_ROWS = 500;
 /**
- * `claimRepository` advances the position by this much. A former primary never gets that far, so a leader
- * that still uses the former primary detects that it is behind.
+ * `claimRepository` advances the database's position in its list of changes by this much. A former primary
+ * never gets that far, so a leader that still uses the former primary detects that it is behind.
  */
 export const POSITION_LEAP = 1_000_000_000n;
 
@@ -92,6 +93,8 @@ export async function findMissed(parts: RollParts): Promise<MissedRecoveryPoints
  */
 export async function applyPoints(parts: RollParts, { base, points }: MissedRecoveryPoints): Promise<number> {
   const { inside, repository } = parts;
+  // The rows that the database has changed since `base`. If the recovery points lack any of them, the two
+  // have diverged.
   const unexplained = await changedSince(parts, base);
   const journal = new JournalTail(parts, base.journal.size);
   let unnumbered: EncodedEvent[] = [];
@@ -152,8 +155,8 @@ async function changedSince(
 }
 
 /**
- * Stores rows, and the bundles of tiles that they name. Objects and volumes need no copy, because their
- * content is not in the database.
+ * Stores rows, and the files of the audit log's Merkle tree (bundles) that they name. Objects and volumes
+ * need no copy, because their content is not in the database.
  */
 async function putRows({ inside, repository }: RollParts, rows: readonly Row[]): Promise<void> {
   await replaceRows(inside, rows);
@@ -161,21 +164,24 @@ async function putRows({ inside, repository }: RollParts, rows: readonly Row[]):
     const { sha256 } = decodeRow<Bundle>(row).value;
     const chunks: Buffer[] = [];
     const name = copyName(`${TILES_FOLDER}/${sha256}`);
-    // The leader rebuilds a missing bundle from the journal.
+    // Skip a damaged bundle. The leader rebuilds it from the audit log.
     await readCopy(repository, name, (chunk) => chunks.push(chunk)).catch(ignoreDamage);
     const bytes = Buffer.concat(chunks);
     if (hash('sha256', bytes, 'hex') === sha256) await bundlesInDatabase(inside).write(sha256, bytes);
   }
 }
 
-/** Compares the entries of the recovery points with those that the database has, and appends the others. */
+/**
+ * Compares the audit log entries of the recovery points with those that the database has, and appends the
+ * others.
+ */
 class JournalTail {
   /** The index of the next entry of the recovery points. */
   size: number;
   readonly #parts: RollParts;
   #stored: StoredHead;
   #isNewSegment = false;
-  /** The database's unnumbered events that have not appeared in any recovery point so far. */
+  /** The database's events that have no index yet, and have not appeared in any recovery point so far. */
   readonly #waiting: Map<string, EncodedEvent>;
 
   constructor(parts: RollParts, size: number) {
@@ -183,7 +189,10 @@ class JournalTail {
     this.#waiting = new Map(parts.journal.unnumbered.map((event) => [event.id, event]));
   }
 
-  /** Begins a segment where the recovery points begin one, so that retention continues where it was. */
+  /**
+   * Begins a segment (a part of the log that expires as a whole) where the recovery points begin one, so that
+   * retention continues where it was.
+   */
   beginSegment(): void {
     this.#isNewSegment = this.size >= this.#parts.journal.size;
   }
@@ -200,8 +209,8 @@ class JournalTail {
   }
 
   /**
-   * Appends the events that had no index yet, and deletes their batches. Returns the time of the newest
-   * recovery point's last entry.
+   * Appends the events that had no index yet, and deletes the batches in which they were waiting. Returns the
+   * time of the newest recovery point's last entry.
    */
   async finish(unnumbered: readonly EncodedEvent[]): Promise<number> {
     const { size, taken, writers } = this.#parts.journal;

@@ -31,7 +31,10 @@ export interface StoredState extends StoredHistory {
   readonly restore: RestoreRecord | undefined;
 }
 
-/** A node's report at the gate. It has no MAC, because a forged report can at worst cause recovery mode. */
+/**
+ * A node's report at the gate, with its history: the record of what it has seen in the database. It has no
+ * MAC, because a forged report can at worst cause recovery mode.
+ */
 export interface Report {
   readonly node: string;
   readonly history: History | null;
@@ -41,7 +44,7 @@ export interface Report {
    * Whether the node was running before the gate closed, and the database still has everything that it saw.
    */
   readonly isConfirming: boolean;
-  /** See `NodeReport.wasServing`. */
+  /** Whether the node has served since its supervisor started. If not, its database could be a copy. */
   readonly wasServing: boolean;
   /** The number of a recovery point that the database lacks. */
   readonly point: number | null;
@@ -49,7 +52,7 @@ export interface Report {
 
 /**
  * Reads the database's state, without writing. Returns undefined if no server has used the database yet.
- * Rejects if the seal is wrong, or the journal is damaged.
+ * Rejects if the seal is wrong, or the audit log is damaged.
  */
 export async function readStoredState(
   inside: InsideGate,
@@ -60,8 +63,9 @@ export async function readStoredState(
   const [state] = await readRows(inside, domainRow.table, domainRow.id);
   if (state === undefined || (await store.readHead()) === undefined) return undefined;
   await engine.call('loadDomain', { blob: decodeState(state).blob }).catch((error: unknown) => {
-    // A running node's engines may have a newer domain state, which the database has lost. Both states have
-    // the same key for row MACs, so those engines can still verify the rows.
+    // A running node's engines may have a newer domain state (the encrypted list of the server's top-level
+    // keys), which the database has lost. Both states have the same key for row MACs, so those engines can
+    // still verify the rows.
     if (!(error instanceof EngineError)) throw error;
     if (error.code !== 'stale-domain') throw stateRefused(error);
   });

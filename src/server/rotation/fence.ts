@@ -2,6 +2,9 @@
  * Keeps a node with the keys of an earlier seal from writing. `seal rotate` requires that all other nodes are
  * stopped, but one may only be frozen, or may start at that moment. Its rows would get MACs that no other
  * node accepts.
+ *
+ * Each rotation begins a new *generation* of the seal. A database row marks a generation as ended, and every
+ * commit requires that its own generation has no such row.
  */
 
 import { ignoreConflict, isConflict } from '../platform/database/conflict.ts';
@@ -15,8 +18,8 @@ export const endedSeal = (generation: number | undefined): RowState | undefined 
   generation === undefined ? undefined : { table: endedSealTable.name, id: String(generation), version: 0 };
 
 /**
- * Returns a store that refuses commits once a generation has ended. `generation` returns undefined to allow
- * all.
+ * Wraps the database, so that it refuses commits once a generation has ended. `generation` returns undefined
+ * to allow all commits.
  */
 export function fenceSeal(store: Store, generation: () => number | undefined): Store {
   return withCommit(store, async (change) => {

@@ -1,6 +1,7 @@
 /**
  * Registers the seal subsystem: the operator operations, health problems and scheduled work for the seal and
- * the domain keys that it protects (docs/deployment/seal-and-auto-unseal.md).
+ * the domain keys, which it protects and which encrypt all stored key material
+ * (docs/deployment/seal-and-auto-unseal.md).
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -25,7 +26,10 @@ type StartedSeal = SealParts & RotationParts & { readonly clock: Clock };
 
 const CHECK_MS = 3_600_000;
 
-/** The domain state is written without `Rows`. */
+/**
+ * The table with the encrypted list of domain keys. It has no row type, because it is written directly to the
+ * database, and not through `Rows`.
+ */
 const domainTable = defineTable<object>({
   ...untypedTable('domain'),
   secret: {
@@ -52,13 +56,16 @@ export const sealSubsystem: Subsystem<StartedSeal> = {
   operatorOperations,
 };
 
-/** Tries the slots of the seal every hour, and has the leader rotate the domain key when that is due. */
+/**
+ * Tests the seal's slots (its ways to unseal) every hour, and has the leader rotate the domain key when that
+ * is due.
+ */
 export function startSeal(
   parts: StartedSeal & StartContext & { readonly events: EventParts },
   whileLeading: (work: LeaderWork) => void,
 ): StartedSeal {
   const { seal, domain, rows, events, live, log, closing } = parts;
-  // A failure is recorded in the seal's state.
+  // Ignore a failure here, because it is recorded in the seal's state.
   closing.defer(repeat(CHECK_MS, () => seal({ call: 'check' }).catch(() => undefined)));
   whileLeading(() =>
     startRotationSchedule({

@@ -7,7 +7,10 @@ import type { Rows } from '../platform/database/rows-contract.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
 
-/** How long a renewal may take before it is a problem. */
+/**
+ * How long the renewal of the server's own secrets after a rotation of the seal may take before it is a
+ * problem.
+ */
 const RENEWAL_MS = 5 * 60_000;
 
 export const sealProblems = {
@@ -30,7 +33,7 @@ export const sealProblems = {
     },
     SealSlotFailing: {
       level: 'critical',
-      // The slots are tried hourly, so the alert needs two failures in a row.
+      // The slots (the ways to unseal) are tested hourly, so the alert needs two failures in a row.
       minutes: 65,
       summary:
         'A seal slot that uses a command or a PKCS#11 token is failing, so the server may stay sealed after its next start.',

@@ -1,13 +1,15 @@
 /**
- * Renews the secrets that the server made and that no user can rotate: docs/internals/decisions/renewal.md.
+ * After a rotation of the seal, replaces the secrets that the server created and that no user can rotate:
+ * docs/internals/decisions/renewal.md.
  *
- * A rotation of the seal only rewraps stored secrets. Without a renewal, an earlier copy of seal and data
- * would decrypt new data too, such as every later object under an account's S3 root.
+ * A rotation of the seal only re-encrypts stored secrets. Without a renewal, an earlier copy of seal and data
+ * would decrypt new data too, such as every later object under an account's top-level S3 key.
  *
  * The rotation records that a renewal is due. Each API process that finds this record renews all rows before
- * it serves clients. A renewed row names the seal's generation, so a repetition after a crash, or on another
- * node, changes nothing. A failure does not stop the start, because one damaged row or an unreachable backup
- * would lock all tenants out. Instead the record stays, and the leader retries until nothing is left.
+ * it serves clients. A renewed row names the seal's generation (its number, which each rotation increases),
+ * so a repetition after a crash, or on another node, changes nothing. A failure does not stop the start,
+ * because one damaged row or an unreachable backup would lock all tenants out. Instead the record stays, and
+ * the leader retries until nothing is left.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
@@ -60,7 +62,8 @@ export async function renewSecrets(parts: RenewalParts, signal?: AbortSignal): P
   const { rows, log, domain, subsystems } = parts;
   try {
     const renewal = await findPendingRenewal(rows);
-    // A rotation may have crashed before it replaced any key, and the earlier seal was put back.
+    // Do nothing unless a renewal is due for the current seal. A rotation may have crashed before it replaced
+    // any key, after which the earlier seal was put back.
     if (renewal?.sealGeneration !== domain.inForce.sealGeneration) return true;
     let obstacle: string | undefined;
     for (const subsystem of subsystems) {
@@ -90,7 +93,7 @@ export const retryRenewal =
       for (let tries = 1; !(await renewSecrets(parts, signal)); tries++)
         await wait(pauseAfter(tries), undefined, { signal, ref: false });
     };
-    // It rejects only when the end of the term aborts the wait.
+    // `retry` rejects only when this node stops leading, which aborts the wait.
     const running = retry().catch(() => undefined);
     return () => running;
   };

@@ -1,6 +1,7 @@
 /**
  * Performs a rotation of the seal when the API process starts. In a high-availability cluster, it first takes
  * a lock, and checks that no node with the earlier seal is running (docs/internals/decisions/seal-slots.md).
+ * Each rotation begins a new *generation* of the seal.
  */
 
 import { hostname } from 'node:os';
@@ -28,7 +29,10 @@ export interface RotatingNode {
   readonly postgres: PostgresStore;
   /** Makes this node's commits require that the generation has not ended. */
   fenceSeal(generation: number): void;
-  /** From the first `pause` until it is disposed, the node reports that it waits, and why. */
+  /**
+   * Makes the node report that it is waiting, and why, from the first `pause` until the result is disposed
+   * of.
+   */
   waitingFor(reason: string): Disposable & { pause(): Promise<void> };
 }
 
@@ -46,7 +50,7 @@ interface RotatingStart
   readonly rotation: RotationGuard;
   readonly audit: Pick<Audit, 'finish' | 'journal'>;
   readonly freshRows: FreshRows;
-  /** Ends the leader's work for the journal. */
+  /** Ends the leader's work on the audit log. */
   stopLeading(): Promise<void>;
   /** Set if the restore of the data folder is not complete yet. */
   readonly restore: object | undefined;
@@ -54,7 +58,10 @@ interface RotatingStart
   dropSealedRows(rows: Rows): Promise<void>;
 }
 
-/** Writes an audit event that names the slot which unsealed the server, unless that was the file slot. */
+/**
+ * Writes an audit event that names the slot (the way to unseal) that unsealed the server, unless the root key
+ * was simply read from the file.
+ */
 export async function recordOpening({ OpenedBy }: SealState, events: EventParts): Promise<void> {
   if (OpenedBy === undefined || OpenedBy.Slot === 'file') return;
   const facts = { slot: OpenedBy.Slot, custodians: [...OpenedBy.Custodians] };
@@ -75,7 +82,10 @@ const describeWait = (holder: LockHolder | undefined): string =>
     : `another node rotates the seal: ${holder.name}. If its log shows no progress, kill that process. ` +
       `Only if its machine is off, run SELECT pg_terminate_backend(${holder.pid}) in PostgreSQL`;
 
-/** Lets nodes that start with a rotating seal take turns. It MUST precede the loading of the domain state. */
+/**
+ * Lets nodes that start with a rotating seal take turns. It MUST precede the loading of the keys into the
+ * engines.
+ */
 export async function lockRotation(
   { postgres, waitingFor }: RotatingNode,
   seal: CallSeal,
@@ -88,7 +98,7 @@ export async function lockRotation(
   await transaction.query('SET LOCAL idle_in_transaction_session_timeout = 0');
   const name = `lockholm process ${process.pid} on ${hostname()}`;
   await transaction.query("SELECT set_config('application_name', $1, true)", [name]);
-  // A transaction sees only its first state of pg_stat_activity.
+  // Query outside the transaction, because a transaction sees only its first state of pg_stat_activity.
   const findHolder = async () => (await postgres.database.query<LockHolder>(LOCK_HOLDER, [ROTATION_LOCK]))[0];
   while (
     (await transaction.query('SELECT WHERE pg_try_advisory_xact_lock($1)', [ROTATION_LOCK])).length === 0
@@ -102,8 +112,8 @@ export async function lockRotation(
 
 /**
  * Rejects if other nodes are running. Running nodes have the earlier seal, and would fail all calls from the
- * first step of the rotation. A killed node leaves its row, so this waits for the next heartbeat or the end
- * of the lease.
+ * first step of the rotation. A killed node leaves its row, so this waits for the next heartbeat, or until
+ * that row has expired.
  */
 async function requireNoNodes(rows: Rows, { postgres, waitingFor }: RotatingNode): Promise<void> {
   const since = await postgres.now();
@@ -129,8 +139,8 @@ export const rotationAmongNodes = (node: RotatingNode): RotationGuard => ({
 });
 
 /**
- * Completes a rotation, and returns the HSM families. The API process MUST exit afterwards, because its
- * caches are stale.
+ * Completes a rotation, and returns the families (HSM clusters and their clones) that existed when it began.
+ * The API process MUST exit afterwards, because its caches are stale.
  */
 export async function rotateSeal(
   { Generation, Retired }: SealState,
@@ -158,10 +168,12 @@ export async function rotateSeal(
   const finishAudit = async (): Promise<void> => {
     await rotation.endEarlierSeal(Generation, open);
     await audit.finish();
-    // The entries so far cannot be verified without the former row key.
+    // Save the expected hashes of the rows now, because the audit log entries so far cannot be verified once
+    // the former MAC key is dropped.
     await freshRows.log.save();
   };
   await replaceKeys(Generation, { ...apiProcess, finishAudit, journal: audit.journal });
-  // The seal may be a copy from the middle of a rotation that was completed on this data long ago.
+  // Read the families from the record, because the seal may be a copy from the middle of a rotation that was
+  // completed on this data long ago.
   return assertDefined(await getRotationRecord(await open()), 'record of the rotation').families;
 }

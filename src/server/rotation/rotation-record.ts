@@ -1,5 +1,6 @@
 /**
- * The record that a rotation of the seal writes while the earlier keys are still in force:
+ * The record that a rotation of the seal writes while the earlier keys are still in force. Each rotation ends
+ * one *generation* of the seal. The record lets a server of that generation verify that it was replaced:
  * docs/internals/formats/seal-file.md.
  */
 import { assertDefined } from '../../base/ids.ts';
@@ -12,8 +13,8 @@ export type RotationProofs = Readonly<Record<number, string>>;
 export interface RotationRecord {
   readonly proofs: RotationProofs;
   /**
-   * The HSM families that existed when the last rotation began. Later ones derive their secret from the new
-   * key.
+   * The families (HSM clusters and their clones) that existed when the last rotation began. Later families
+   * derive their unlock secret from the new root key.
    */
   readonly families: readonly string[];
   /**
@@ -40,7 +41,7 @@ const proofRow = (generation: number) => ({
 export const getRotationRecord = async (rows: Rows): Promise<RotationRecord | undefined> =>
   (await rows.get(rotationTable, ROW_ID))?.value;
 
-/** Records the end of a generation, whose row key MUST still be in force. */
+/** Records the end of a generation, whose key for row MACs MUST still be in force. */
 export async function recordRotation(
   rows: Rows,
   authenticator: RowAuthenticator,
@@ -54,7 +55,7 @@ export async function recordRotation(
 }
 
 /**
- * Whether `proofs` show that a server with the current row key has rotated its seal. The argument is
+ * Whether `proofs` show that a server with the same key for row MACs has rotated its seal. `proofs` is
  * untrusted input.
  */
 export async function provesRotation(

@@ -21,7 +21,7 @@ export interface SealRotationParts {
   readonly tables: Tables;
   readonly authenticator: RowAuthenticator;
   readonly log: Log;
-  /** Ends all other writes. */
+  /** Ends all other writes, including those to the audit log. */
   readonly finishAudit: () => Promise<void>;
   readonly journal: Pick<BlockJournal, 'replaceMacs' | 'catchUp'>;
 }
@@ -31,8 +31,8 @@ const MAC_SIZE = 33;
 const LOG_EVERY = 100_000;
 
 /**
- * Moves the domain state and all rows to new keys. The tokens follow in the background, as after any
- * rotation.
+ * Replaces the server's top-level keys (the domain state), and gives all rows and audit log blocks new MACs.
+ * Stored key material is re-encrypted in the background, as after any rotation of a domain key.
  */
 export async function replaceKeys(generation: number, parts: SealRotationParts): Promise<void> {
   const { domain, journal, log, finishAudit } = parts;
@@ -42,7 +42,8 @@ export async function replaceKeys(generation: number, parts: SealRotationParts):
   await finishAudit();
   if (!domain.inForce.hasFormerRowKey) return;
   await replaceMacs(parts);
-  // Batches under the former key must be numbered while it is still known.
+  // Move the pending batches of events into the audit log while the former key, which authenticates them, is
+  // still known.
   await journal.catchUp();
   await domain.retireRowKey();
 }
@@ -81,9 +82,9 @@ async function replacePage(
 }
 
 /**
- * Rejects with ValidationException if a row that a backup could repair is damaged. A rotation retires the row
- * key, and without that key no copy of the row can be verified any more. Rejects with StoreError `corrupt`
- * if damage may hide rows, because those would not get new MACs.
+ * Rejects with ValidationException if a row that a backup could repair is damaged. A rotation retires the key
+ * for row MACs, and without that key no copy of the row can be verified any more. Rejects with StoreError
+ * `corrupt` if damage may hide rows, because those would not get new MACs.
  */
 export async function requireNoDamagedRows({
   store,
@@ -107,7 +108,10 @@ export async function requireNoDamagedRows({
     }
 }
 
-/** Returns the families of all clusters and HSM backups. Their host secrets must outlast the root key. */
+/**
+ * Returns the families of all HSM clusters and their backups. A family is a cluster with its clones. Each has
+ * an unlock secret that is derived from the root key, and must outlast it.
+ */
 export async function hsmFamilies(rows: Rows): Promise<readonly string[]> {
   const families = new Set<string>();
   for await (const { value } of scanAll(rows, clusterTable, '')) families.add(value.family);

@@ -4,8 +4,9 @@ import { derivedTable } from '../platform/audit/follower/snapshots.ts';
 import { domainRow } from './domain-keys/state-row.ts';
 
 /**
- * Returns whether each row of a table has a MAC under the row key. The domain state authenticates itself. So
- * do derived rows, which their readers rebuild from the journal.
+ * Returns whether each row of a table has a MAC. Two tables are exceptions. The encrypted list of the
+ * server's top-level keys (the domain state) authenticates itself. So do derived rows, which their readers
+ * can rebuild from the audit log.
  */
 export const hasRowMacs = (table: string): boolean =>
   table !== domainRow.table && table !== derivedTable.name;

@@ -1,6 +1,6 @@
 /**
- * Records what else a stolen seal exposes besides rows, such as automatically unlocked HSMs and the local CA,
- * before a rotation replaces that seal.
+ * Records what else a stolen seal exposes besides database rows, such as automatically unlocked HSMs and the
+ * local CA, before a rotation replaces that seal.
  */
 
 import { accountTable } from '../platform/auth/accounts.ts';
@@ -12,8 +12,8 @@ import { type ClusterRecord, clusterTable, hsmBackupTable } from '../services/cl
 import { hsmFamilies } from './rotation.ts';
 
 /**
- * Adds these facts to the record of the compromise, if one was reported. `rotated` is the present time, in ms
- * since the epoch.
+ * Adds the exposed HSM clusters and CA to the record of the compromise, if a compromise was reported.
+ * `rotated` is the present time, in milliseconds since the epoch.
  */
 export const endStolenSeal = (rows: Rows, rotated: number): Promise<void> =>
   recordStolenSealEnded(rows, async (theft) => {
@@ -32,8 +32,8 @@ export const endStolenSeal = (rows: Rows, rotated: number): Promise<void> =>
   });
 
 /**
- * Returns the families of HSMs that this seal can unlock automatically. HSMs on another machine are under
- * that machine's seal.
+ * Returns the families (HSM clusters and their clones) that this seal can unlock automatically. HSMs on
+ * another machine are under that machine's seal.
  */
 async function findAutoUnlockFamilies(
   rows: Rows,

@@ -2,6 +2,9 @@
  * Checks the content of S3 objects against the checksums in their rows, and repairs damaged content from the
  * backup. Neither needs a key. Stored content never changes, so any bytes that match the checksum are
  * correct.
+ *
+ * This is part of the *scrub*, the background task that finds and repairs damage. A *suspect* is an item that
+ * appears damaged, and a *generation* is the unique id of a piece of content.
  */
 
 import { basename } from 'node:path';
@@ -63,7 +66,10 @@ type Position = readonly [table: string, id: string, files: number];
 
 interface OwnedFile {
   readonly suspect: ContentSuspect;
-  /** Undefined if this entry represents the parts of an object whose list of parts cannot be read. */
+  /**
+   * Undefined if this entry stands for all parts of a multipart object, because its list of parts cannot be
+   * read.
+   */
   readonly ref: FileRef | undefined;
   readonly position: Position;
 }
@@ -76,12 +82,13 @@ const nameOf = (ref: FileRef) => ({
 const sizesOf = ({ range, sizes }: FileRef) =>
   range === 'whole' ? assertDefined(sizes, 'sizes of an object') : { min: range.size, max: range.size };
 
+/** Returns the file that a row names directly. For a multipart object, that is its list of parts. */
 const ownFile = ({ files }: Table<object>, { value }: Stored<object>): FileRef | undefined =>
   files === 'none' ? undefined : files.of(value)[0];
 
 /**
  * Returns the check that reads every byte of every object. If the content is in a bucket, the reads count
- * against the monthly budget, and a pass that exhausts the budget resumes in the next month.
+ * against the scrub's monthly budget of bytes, and a scan that exhausts the budget resumes in the next month.
  */
 export const contentCheck = (parts: ContentParts): Check => ({
   name: 'objects',
@@ -109,8 +116,8 @@ async function* readFiles(parts: ContentParts, start: Position | undefined): Asy
  * request per 1,000 objects.
  *
  * The listing and the rows are sorted differently, so the rows are first partitioned into a temporary file,
- * as in the garbage collector's sweep. After a restart, the check reads all rows again, but lists only the
- * remaining partitions.
+ * by the first two digits of their generations. After a restart, the check reads all rows again, but lists
+ * only the remaining partitions.
  */
 export const listingCheck = (parts: ContentParts, list: NonNullable<ContentStore['list']>): Check => ({
   name: 'listing of objects',
@@ -147,7 +154,10 @@ export const listingCheck = (parts: ContentParts, list: NonNullable<ContentStore
 /** Confirms that an object's content is damaged, and rewrites it from the backup. */
 export class ContentRepairs {
   readonly #parts: ContentParts;
-  /** A lookup reads the backup's archives of small objects, so the suspects of a batch share one. */
+  /**
+   * The backup's copies of small objects, for each batch of suspects. A lookup reads whole archives, so the
+   * suspects of a batch share one lookup.
+   */
   readonly #ranges = new WeakMap<readonly Suspect[], Promise<ReadonlyMap<string, Buffer | undefined>>>();
 
   constructor(parts: ContentParts) {
@@ -171,7 +181,8 @@ export class ContentRepairs {
       const isRepaired = await this.#rewrite(found.ref, batch);
       const now = await findFile(parts, suspect);
       if (isDeepStrictEqual(now?.ref, found.ref)) return isRepaired;
-      // The object was deleted or moved during the repair, so no row refers to the rewritten content.
+      // The object was deleted or moved during the repair, so no row refers to the rewritten content. Leave
+      // it to garbage collection.
       if (isRepaired) parts.content.leaveToSweep();
       if (now !== undefined) throw new Error('it was moved to another pack during its repair');
       return isRepaired;
@@ -269,7 +280,8 @@ async function findInRow(
 }
 
 /**
- * Yields the files of all rows, beginning at `start`. Damaged rows are skipped: the row check reports them.
+ * Yields the files of all rows, beginning at `start`. Damaged rows are skipped: the check in rows.ts reports
+ * them.
  */
 async function* filesAfter(parts: ContentParts, start: Position | undefined): AsyncGenerator<OwnedFile> {
   const [first, startId = '', done = 0] = start ?? [];
@@ -322,7 +334,7 @@ async function* verify(
   buffer: Buffer,
 ): AsyncGenerator<Step, boolean> {
   const digest = new Gmac(ref.gmac);
-  // The limit keeps a hostile store from sending without end.
+  // Read at most one byte beyond the expected size, so that a hostile object store cannot send without end.
   const end = sizesOf(ref).max + 1;
   try {
     const source = await content.locate(nameOf(ref)).open();

@@ -22,6 +22,7 @@ export interface RowSuspect extends RowRef {
 /** A content file of the S3 object or upload part that this row describes. */
 export interface ContentSuspect extends RowRef {
   readonly kind: 'content';
+  /** The unique id of the content. */
   readonly generation: string;
 }
 
@@ -29,7 +30,7 @@ export interface ContentSuspect extends RowRef {
 export type Suspect =
   | RowSuspect
   | ContentSuspect
-  /** The segment of the audit log that begins at this index. */
+  /** The segment (a part that expires as a whole) of the audit log that begins at this index. */
   | { readonly kind: 'log'; readonly segment: number }
   /** A bundle (a file of hashes) of the audit log's Merkle tree. */
   | { readonly kind: 'tiles'; readonly bundle: number }
@@ -71,11 +72,13 @@ export interface Check {
   readonly name: string;
   /** Returns the time from the start of one pass to that of the next, in milliseconds. */
   everyMs(): number;
-  /** Set if the check reads from a bucket, so that its bytes count against the monthly budget. */
+  /**
+   * Set if the check reads from a bucket, so that its bytes count against the monthly budget for such reads.
+   */
   readonly isMetered?: boolean;
   /**
-   * Set if the check runs often and usually finds nothing to do. Its steps trigger a save only in a requested
-   * scrub.
+   * Set if the check runs often and usually finds nothing to do. Its progress is saved only in a scrub that
+   * the operator has requested.
    */
   readonly isMinor?: true;
   /** Runs a pass, or resumes one at `cursor`. Its memory use MUST NOT grow with the amount of data. */

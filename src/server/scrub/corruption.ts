@@ -1,7 +1,7 @@
 /**
- * Checks the structure of the database, and shows the operator how to recover from corruption. The scrub
- * cannot repair pages and indexes, so the only fix is a restore: docs/operations/scrub-and-repair.md,
- * "Recover from database corruption".
+ * Checks the structure of the database, and shows the operator how to recover from corruption. The scrub, the
+ * background task that repairs damaged data, cannot repair pages and indexes, so the only fix is a restore:
+ * docs/operations/scrub-and-repair.md, "Recover from database corruption".
  */
 
 import { lstatSync } from 'node:fs';
@@ -34,8 +34,8 @@ export const structureCheck = ({ store }: Pick<CorruptionParts, 'store'>): Check
 });
 
 /**
- * Returns ` --config FILE`, or '' if the server has no configuration file. In that case the supervisor passes
- * the default path, where a file is either missing or was ignored because it belongs to another user.
+ * Returns ` --config FILE`, or '' if the server has no configuration file. Without a file, the supervisor
+ * passes the default path, where a file is either missing or was ignored because it belongs to another user.
  */
 function configFlag(): string {
   const file = process.env.LOCKHOLM_CONFIG ?? '';

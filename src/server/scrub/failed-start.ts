@@ -1,7 +1,8 @@
 /**
- * Repairs damaged rows after the API process has failed to start because of one. The regular scrub cannot do
- * this, because it needs the services and the backup writer, which have not started. Without this repair, one
- * flipped bit in a row that startup reads would require a restore.
+ * Repairs damaged database rows from the backup, after such a row has kept the API process from starting. The
+ * regular scrub (the background task that repairs damage) cannot do this, because it needs the services and
+ * the backup writer, which have not started. Without this repair, one flipped bit in a row that startup reads
+ * would require a restore.
  */
 
 import type { GoodCopies } from '../backup/copies/contract.ts';
@@ -18,7 +19,8 @@ type FailedStart = Pick<
 >;
 
 /**
- * Checks and repairs all rows except those that own files, such as objects, which startup does not read.
+ * Checks and repairs all rows except those that own files, such as the rows of objects. Startup does not read
+ * those.
  * @param place The folder or database that holds the rows, for messages.
  * @returns Whether any row was repaired.
  */

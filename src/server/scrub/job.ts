@@ -1,9 +1,13 @@
 /**
- * The background job that runs the scrub's checks when they are due. It runs only on the leader.
+ * The background job of the scrub, which finds and repairs damaged data. It runs each *check* (a scan of one
+ * kind of data) when that is due. It runs only on the leader.
  *
  * The checks take turns, one step at a time, so that reading object content for a month does not delay the
  * daily check of rows. All checks share one throttle. Progress is stored in a row, so the job resumes after a
  * restart or on another leader.
+ *
+ * One complete scan is a *pass*, and an item that appears damaged is a *suspect*. A check that reads from a
+ * bucket is *metered*: it has a monthly *budget* of bytes.
  */
 
 import { type Clock, DAY_MS } from '../../base/clock.ts';
@@ -14,9 +18,11 @@ import type { Pass, ScrubRecords, ScrubRequest } from './records.ts';
 import type { Repairer } from './repairer.ts';
 import { BACKGROUND_SHARE, FOREGROUND_SHARE, Throttle } from './throttle.ts';
 
+/** The period to which a budget applies. */
 const BUDGET_MS = 30 * DAY_MS;
 const IDLE_MS = 60_000;
 const RETRY_MS = 60_000;
+/** How often progress is saved while an operator waits for the scrub (`hurried`), and otherwise. */
 const SAVE_MS = { hurried: 500, background: 60_000 };
 /**
  * The delay before the first background check. A server that has just started is busy and has cold caches.
@@ -36,10 +42,11 @@ export interface JobParts {
   readonly log: Pick<Log, 'warn'>;
 }
 
-/** Runs the checks for one term of leadership. */
+/** Runs the checks for as long as this node is the leader. */
 export class ScrubJob {
   readonly #parts: JobParts;
   readonly #throttle = new Throttle(MAX_PAUSE_MS);
+  /** The pass in progress for each check, by its name. */
   readonly #walks = new Map<string, AsyncGenerator<Step>>();
   /** The checks that are in the middle of an item. The budget stops a check only between items. */
   readonly #withinItem = new Set<string>();
@@ -59,7 +66,7 @@ export class ScrubJob {
     this.#warmAt = performance.now() + warmUpMs;
   }
 
-  /** Makes the job look for a new request. */
+  /** Makes the job look for a new request from the operator to run all checks. */
   readonly wake = (): void => {
     this.#mayHaveRequest = true;
     this.#throttle.interrupt();

@@ -9,7 +9,8 @@
  * block.
  *
  * A placeholder for lost entries has no MAC, so an attacker could have written it. It is never used as
- * evidence for another block.
+ * evidence for another block. The *head* is the record of the journal's latest state, and a *segment* is a
+ * part of the journal that expires as a whole.
  */
 
 import { hash } from 'node:crypto';
@@ -98,7 +99,7 @@ async function* readDamaged(parts: LogParts, head: Head, segment: number): Async
   }
 }
 
-/** Yields spans that cover all entries from `from` up to the head. The first may begin earlier. */
+/** Yields spans that cover all entries from `from` up to the head. The first span may begin earlier. */
 async function* readSpans(parts: LogParts, head: Head, from: number): AsyncGenerator<Span> {
   const { store, authenticator } = parts;
   const segments = [...new Set([head.first, ...(await store.segments()), head.segment])]

@@ -27,6 +27,10 @@ import { type Repairer, sideOf } from './repairer.ts';
 
 const MAX_LISTED = 1000;
 
+/**
+ * An item that is damaged or was repaired. `Kind` is a database row, an object's content, the audit log, the
+ * hashes of its Merkle tree (`tiles`), or a file of the backup.
+ */
 const item = {
   Side: oneOf('server', 'backup'),
   /** The folder, database or bucket. */
@@ -42,7 +46,7 @@ const description = structure(
     IsRunning: flag,
     /** The time of the last request. */
     Requested: text,
-    /** The current or last pass of each check. */
+    /** The current or last scan (pass) of each check. */
     Checks: listOf(
       structure(
         {
@@ -57,7 +61,10 @@ const description = structure(
         ['Ended', 'Failure'],
       ),
     ),
-    /** The first 1,000 items that are not repaired. `Finding` in records.ts explains their states. */
+    /**
+     * The first 1,000 items that are not repaired. They have no good copy (`lost`), their repair has failed
+     * (`pending`), or they could not be examined (`unreadable`).
+     */
     Damage: listOf(
       structure({ ...item, State: oneOf('lost', 'pending', 'unreadable'), Reason: text }, ['Reason']),
     ),
@@ -87,7 +94,10 @@ export interface ScrubApiParts extends CorruptionParts {
 const isRunning = (request: ScrubRequest | undefined, progress: Progress): boolean =>
   request?.id !== progress.request || Object.values(progress.passes).some(({ isRequested }) => isRequested);
 
-/** Requests that all checks run now. If a request with the same options is still running, none is added. */
+/**
+ * Requests that all checks run now. If a request with the same options is still running, no new request is
+ * added.
+ */
 export const startScrub = ({ records, wake, ...parts }: ScrubApiParts) =>
   operatorOperation({
     name: 'StartScrub',

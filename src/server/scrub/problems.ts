@@ -1,4 +1,7 @@
-/** The alerts for a corrupt database, and for damaged data that the scrub could not repair. */
+/**
+ * The alerts for a corrupt database, and for damaged data that the scrub (the background task that repairs
+ * damage) could not repair.
+ */
 
 import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import type { Problems } from '../platform/service/problems.ts';
@@ -7,6 +10,7 @@ import { type CorruptionParts, describeCorruption } from './corruption.ts';
 import type { Finding, Progress, ScrubRecords } from './records.ts';
 import { sideOf } from './repairer.ts';
 
+/** The number of unrepaired items that an alert reads. Further ones are only counted. */
 const COUNTED = 100;
 
 export interface WatchedScrub extends CorruptionParts {

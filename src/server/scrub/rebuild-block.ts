@@ -1,6 +1,7 @@
 /**
- * Rebuilds a damaged block of the audit log, byte for byte, from its remains and from the backup's entries.
- * log.ts explains why the result can be trusted.
+ * Rebuilds a damaged block of the audit log, byte for byte, from what is left of it and from the backup's
+ * entries. The result can be trusted, because it must match the block's authentic header, or that header's
+ * hash in the next block (log.ts).
  */
 
 import { hash } from 'node:crypto';
@@ -12,8 +13,8 @@ import { buildBlock } from '../platform/audit/journal/head.ts';
 import type { BlockRow, NewBlock } from '../platform/audit/journal/store.ts';
 
 /**
- * How far to search for a header's time. A block is assumed to be numbered at most this long after its last
- * event, or at most this long before the next block.
+ * How far to search for a header's time. That is the time at which the block was written, which is assumed to
+ * be at most this long after its last event, or at most this long before the next block.
  */
 const SEARCH_MS = 60_000;
 
@@ -24,8 +25,8 @@ export interface BlockEvidence {
   /** The header, if it is authentic. */
   readonly header?: Buffer;
   /**
-   * The hash of this block's header as recorded by the next block or the journal's head, and that record's
-   * time.
+   * The hash of this block's header as recorded by the next block or by the record of the log's latest state,
+   * and that record's time.
    */
   readonly successor?: { readonly link: string; readonly time: number } | undefined;
   /** The hash of the previous block's header, if known. */
@@ -85,7 +86,7 @@ async function blockWith(data: Buffer, evidence: BlockEvidence): Promise<Block |
 
 /**
  * Searches for the header whose hash the successor recorded. The events determine the whole header except the
- * time at which the block was numbered, so the search tries one candidate time after another.
+ * time at which the block was written, so the search tries one candidate time after another.
  */
 async function findHeader(known: BlockHeader, { successor, previous, remains }: BlockEvidence) {
   if (successor === undefined) return undefined;

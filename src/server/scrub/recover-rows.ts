@@ -1,13 +1,14 @@
 /**
- * The operations behind `lockholm recover --rows`, which handle the rows that the scrub must not repair
- * without the operator: docs/operations/rollback-recovery.md, "Refused rows".
+ * The operations behind `lockholm recover --rows`, which handle the rows that the scrub (the background task
+ * that repairs damage) must not repair without the operator: docs/operations/rollback-recovery.md, "Refused
+ * rows".
  *
  * The server refuses a row whose state contradicts the audit log, for example an old version or a missing
  * row. Such a row is not repaired automatically, because it may be the audit log that lost its last entries.
  * The operator has two options:
  * - Restore the backup's copy. This needs no approval, because it only restores the state in the audit log.
  * - Accept the row as it is, or mark a damaged row as lost. This can undo a revocation, so the custodians
- *   must approve.
+ *   (the people who approve sensitive operations) must approve.
  *
  * If the database is corrupt, a row that seems missing may only be unreachable, and a restore would recover
  * it. In that case rows can be restored from the backup, but never accepted or marked as lost.
@@ -42,7 +43,7 @@ import type { RowRepairs } from './rows.ts';
 const MAX_LISTED = 1000;
 
 export interface RecoveryParts extends CorruptionParts {
-  /** The name of the database, if it is not in the data folder. A restore then needs an empty one. */
+  /** The name of the database, if it is not in the data folder. A restore then needs an empty database. */
   readonly database: string | undefined;
   readonly freshRows: FreshRows;
   readonly rows: Rows;
@@ -56,7 +57,10 @@ const digestInput = structure({ Digest: { type: 'string', max: 64 } });
 const checked = structure(
   {
     Count: count,
-    /** The first 1,000 rows. `damaged` means that the scrub found no good copy on its last attempt. */
+    /**
+     * The first 1,000 rows. A row is outdated (`old`), `missing`, or present although it should not exist
+     * (`revived`). `damaged` means that the scrub found no good copy on its last attempt.
+     */
     Rows: listOf(
       structure({
         Table: text,
@@ -69,9 +73,7 @@ const checked = structure(
     IsBackupUnavailable: flag,
     /** Names the damaged entries of the audit log that have no good copy. */
     LostEntries: listOf(text),
-    /**
-     * Whether the audit log has lost the expected states of some rows, so that the list may be incomplete.
-     */
+    /** Whether the audit log has lost its record of some rows, so that the list may be incomplete. */
     Incomplete: flag,
     /** Whether the server is in recovery mode, in which it serves only the operator until it is restarted. */
     Held: flag,
@@ -199,6 +201,10 @@ const acceptRows = (parts: RecoveryParts) =>
     },
   });
 
+/**
+ * Returns the rows that contradict the audit log, the damaged rows and log segments without a good copy, and
+ * a digest of them all.
+ */
 async function findUnusable({ freshRows, records, repairs }: RecoveryParts) {
   await freshRows.holdIfIncomplete();
   const refused = await freshRows.compare();
@@ -209,8 +215,8 @@ async function findUnusable({ freshRows, records, repairs }: RecoveryParts) {
     const { suspect, state } = finding;
     if (state !== 'lost' || damaged.length >= MAX_LISTED) continue;
     if (suspect.kind === 'log') blocks.push(finding);
-    // If the audit log's state for a row is unknown, the scrub cannot repair the row even if a good copy
-    // exists. So do not offer to delete it.
+    // If the audit log's hash (state) of a row is unknown, the scrub cannot repair the row even if a good
+    // copy exists. So do not offer to delete it.
     if (suspect.kind !== 'row' || (await freshRows.stateInJournal(suspect)) === 'unknown') continue;
     const row = await repairs.readDamaged(suspect);
     if (row !== undefined) damaged.push(row);

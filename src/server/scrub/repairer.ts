@@ -1,8 +1,8 @@
 /**
  * Examines suspects (items that appear damaged), repairs confirmed damage, and records the outcome.
  *
- * This runs on every node, even in recovery mode. That is safe because a repair only restores bytes that the
- * server itself once wrote.
+ * This is part of the scrub, the background task that finds and repairs damage. It runs on every node, even
+ * in recovery mode. That is safe because a repair only restores bytes that the server itself once wrote.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -20,7 +20,7 @@ import { BACKGROUND_SHARE, Throttle } from './throttle.ts';
 const DATA_REPAIRED = 'DataRepaired';
 const DATA_DAMAGED = 'DataDamaged';
 
-/** An item without a good copy is retried only after this time, no matter how often reads report it. */
+/** An item without a good copy is retried only after this time, however often reads report it. */
 export const RETRY_LOST_MS = 600_000;
 const RETRY_FAILED_MS = 30_000;
 /** Limits the throttle's pause, because calls that need a damaged item fail until it is repaired. */
@@ -41,12 +41,14 @@ export interface RepairerParts {
   /** Returns the folder, database or bucket that has a suspect. */
   readonly placeOf: (suspect: Suspect) => string;
   readonly records: ScrubRecords;
+  /** Writes an audit event. */
   readonly journal: (event: string, facts: JsonObject) => Promise<void>;
   readonly clock: Pick<Clock, 'now'>;
   readonly log: Pick<Log, 'warn' | 'error'>;
 }
 
 type Outcome = { readonly state: 'intact' } | (Pick<Finding, 'name' | 'reason'> & { readonly state: State });
+/** `mended` means that the item was repaired. */
 type State = 'mended' | Finding['state'];
 
 /** Repairs the suspects that checks and failed reads report, one batch at a time. */
@@ -54,8 +56,8 @@ export class Repairer {
   /** The number of repairs that this process has made. */
   readonly repaired: Record<Side, number> = { server: 0, backup: 0 };
   /**
-   * Called after each batch that repaired an item, or that cleared an earlier finding. The callback MUST NOT
-   * wait for another repair, because that would deadlock.
+   * Called after each batch that repaired an item, or that cleared an earlier finding (the record of an
+   * unrepaired item). The callback MUST NOT wait for another repair, because that would deadlock.
    */
   afterRepairs: ((repaired: readonly Suspect[]) => Promise<void>) | undefined;
   readonly #parts: RepairerParts;
@@ -95,8 +97,8 @@ export class Repairer {
 
   /**
    * Repairs reported suspects until the signal aborts. The first reports are handled immediately. Later ones
-   * are throttled, because a lookup can read a whole snapshot, and an attacker with write access to the
-   * database can damage any number of rows.
+   * are throttled, because a lookup in the backup can read a whole snapshot, and an attacker with write
+   * access to the database can damage any number of rows.
    */
   async run(signal: AbortSignal): Promise<void> {
     for (const { interrupt } of [this.#throttle, this.#idle]) signal.addEventListener('abort', interrupt);

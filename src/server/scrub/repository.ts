@@ -1,6 +1,7 @@
 /**
- * Adapts the backup's own verification and repair to the scrub. The backup writer does the actual reading and
- * replacing of the repository's files.
+ * Adapts the backup's own verification and repair to the scrub, the background task that finds and repairs
+ * damage. The backup writer does the actual reading and replacing of the repository's files. A *suspect* is a
+ * file that appears damaged.
  */
 
 import type { BackupCopies, RepairedFile } from '../backup/copies/contract.ts';

@@ -5,6 +5,9 @@
  * newest recovery points. An attacker with write access to the database could then damage the row of a
  * revoked permission, so that the repair brings back its earlier state. A copy is therefore used only with
  * corroborating evidence that it equals the row that was damaged. See `isCorroborated`.
+ *
+ * This is part of the scrub, the background task that finds and repairs damage. A row's *state* is the hash
+ * of its version and content.
  */
 
 import { type Clock, DAY_MS } from '../../base/clock.ts';
@@ -47,8 +50,8 @@ export interface RowParts {
 }
 
 /**
- * Returns the daily check of every row's MAC. For the rows that authorization depends on, the store also
- * compares each scanned page with the audit log, and raises its own alert.
+ * Returns the daily check of every row's MAC. For the rows that authorization depends on, the database layer
+ * also compares each scanned page with the audit log, and raises its own alert.
  */
 export const rowsCheck = ({
   store,
@@ -79,7 +82,10 @@ export const rowsCheck = ({
 /** Confirms that a row is damaged, and replaces it with a corroborated copy from the backup. */
 export class RowRepairs {
   readonly #parts: RowParts;
-  /** A lookup can read a whole snapshot, so the suspects of a batch share one. */
+  /**
+   * The backup's copies of rows, for each batch of suspects (rows that appear damaged). A lookup can read a
+   * whole snapshot, so a batch shares one lookup.
+   */
   readonly #lookups = new WeakMap<readonly Suspect[], Promise<ReadonlyMap<string, Row>>>();
 
   constructor(parts: RowParts) {
@@ -162,7 +168,7 @@ export class RowRepairs {
   /** Replaces or removes a row. Rejects with StoreError `conflict` if a commit has changed it meanwhile. */
   async write({ table, id }: RowRef, found: Row | undefined, row: Row | undefined): Promise<true> {
     const { store, tables } = this.#parts;
-    // A removed row is subtracted from the ledger, or garbage collection would report it as missing.
+    // Subtract a removed row from the usage totals. Otherwise garbage collection would report it as missing.
     const charges = tables.allTables.find(({ name }) => name === table)?.charges ?? 'none';
     const refund = found && !row ? entryOfDamaged(table, charges, id, -1) : undefined;
     await store.commit({

@@ -1,7 +1,7 @@
 /**
  * Assembles the scrub, the background task that finds and repairs damaged data, inside the API process. This
- * file lists the checks, routes each kind of suspect to its repair code, and subscribes to the failed reads
- * of other components.
+ * file lists the checks (scans of one kind of data), routes each kind of suspect (an item that appears
+ * damaged) to its repair code, and subscribes to the failed reads of other components.
  */
 
 import { join } from 'node:path';
@@ -51,9 +51,14 @@ export interface ScrubStart extends StartContext {
   readonly copies: BackupCopies | undefined;
   /** The name of the database, if it is not in the data folder. */
   readonly database: string | undefined;
-  /** Returns whether the backup repository is in use. It is not in recovery mode, or on a restored server. */
+  /**
+   * Returns whether the backup repository is in use. It is not used in recovery mode, or on a restored server
+   * before its promotion.
+   */
   readonly isBackupActive: () => boolean;
-  /** Returns whether the server is being handed over, during which its data must not change. */
+  /**
+   * Returns whether the server is being handed over to a successor, during which its data must not change.
+   */
   readonly isPaused: () => boolean;
 }
 
@@ -108,8 +113,8 @@ export async function openScrub(apiProcess: ScrubStart): Promise<Scrub> {
     repairer,
     wake: () => leading.job?.wake(),
     hasBackup: copies !== undefined,
-    // While the backup awaits a retry, report nothing here. A row or an object that stays damaged has a
-    // finding, which raises the alert anyway.
+    // Report nothing while the backup is about to retry an incomplete snapshot. A row or an object that stays
+    // damaged has a finding (a record of unrepaired damage), which raises the alert anyway.
     pruningStopped: () => (copies?.awaitsRetry ? undefined : copies?.pruningStopped),
     failingChecks: async () => failingChecks(await readScrubState(records)),
     async repairInRecoveryMode() {
@@ -207,6 +212,7 @@ function checksOf(apiProcess: ScrubStart, parts: Parts, records: ScrubRecords): 
   // Examining content reads all of it from both the server and the backup, and buckets charge for reads.
   const isCostly = ({ suspect, state }: Recorded): boolean =>
     suspect.kind === 'content' && state !== 'pending' && (isBucket || list !== undefined);
+  // A costly finding is examined here only if its object is gone, which needs no read of the content.
   const isCheap: IsWanted = (finding) =>
     finding.suspect.kind === 'content' && isCostly(finding)
       ? parts.objects.isGone(finding.suspect)
@@ -222,7 +228,7 @@ function checksOf(apiProcess: ScrubStart, parts: Parts, records: ScrubRecords): 
     contentCheck(parts.content),
   ];
   const ofBackup = [
-    // Each retry of a file takes a snapshot.
+    // Retry damaged files of the backup only daily, because each retry takes a snapshot.
     findingsCheck(
       'the backup',
       () => DAY_MS,

@@ -1,4 +1,7 @@
-/** Limits the scrub to a fraction of the elapsed time, so that it does not slow down requests. */
+/**
+ * Limits the scrub (the background task that finds and repairs damage) to a fraction of the elapsed time, so
+ * that it does not slow down requests.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -6,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 export const BACKGROUND_SHARE = 1 / 25;
 /** The fraction of the time that the scrub may work while an operator is waiting for it. */
 export const FOREGROUND_SHARE = 1 / 2;
-/** Timers are not precise enough for pauses after less work than this. */
+/** No pause follows less work than this, because timers are not precise enough. */
 const WORK_MS = 5;
 
 /**

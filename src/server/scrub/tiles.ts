@@ -1,7 +1,7 @@
 /**
  * Checks and repairs the stored hashes of the audit log's Merkle tree. The hashes are grouped into tiles, and
  * full tiles into bundles. A damaged bundle is recomputed from the audit log if possible, and is otherwise
- * copied from the backup.
+ * copied from the backup. This is part of the scrub, the background task that finds and repairs damage.
  */
 
 import type { BackupCopies } from '../backup/copies/contract.ts';

@@ -8,7 +8,10 @@ import type { Reply } from '../platform/api/protocol.ts';
 import type { SignInSettings } from '../platform/service/platform.ts';
 import { DISCOVERY_PATH, type Discovery, type Refusal } from './documents.ts';
 
-/** How long the CA and the log's key are cached. The request needs no credentials, so it must be cheap. */
+/**
+ * How long the CA and the key that verifies the audit log are cached. The request needs no credentials, so it
+ * must be cheap.
+ */
 const SHARED_MS = 1000;
 
 interface ServerKeys {
@@ -29,8 +32,9 @@ const NOT_SET_UP: Refusal = {
 };
 
 /**
- * Returns a listener's `page`. It answers under every host name, and also if sign-in is not set up. Otherwise
- * the owner of a bucket could store this document, and collect people's tokens.
+ * Returns the handler that serves the document, for a listener's option `page`. It answers under every host
+ * name, and also if sign-in is not set up. Otherwise the owner of a bucket could store this document, and
+ * collect users' ID tokens.
  */
 export function signInDiscovery(parts: DiscoveryParts): (head: HttpHead) => Promise<Reply> | undefined {
   let shared: { readonly at: number; readonly keys: Promise<ServerKeys> } | undefined;

@@ -13,7 +13,10 @@ export const ROLES_PATH = `${DISCOVERY_PATH}/roles`;
 const matching = (pattern: string) => Type.String({ pattern });
 const word = matching('^[!-~]{1,512}$');
 const account = matching('^[0-9]{12}$');
-/** The text has no control character, and none that changes the direction of writing. */
+/**
+ * Returns the schema of a text that has no control character, and no character that changes the direction of
+ * writing.
+ */
 const printable = (maxLength: number) =>
   Type.String({ maxLength, pattern: '^[^\\p{Cc}\\p{Bidi_Control}]+$' });
 const pem = Type.String({ maxLength: 16_384 });
@@ -22,7 +25,9 @@ export const discoverySchema = Type.Object({
   version: Type.Literal(1),
   issuer: word,
   clientId: word,
-  /** Google demands a secret even of programs on people's machines. It is not confidential. */
+  /**
+   * The client secret. Google requires one even for programs on users' machines, so it is not confidential.
+   */
   clientSecret: Type.Optional(word),
   nameClaim: word,
   /** The CA of the issuer's certificate, if it is private. */
@@ -31,7 +36,7 @@ export const discoverySchema = Type.Object({
   region: matching('^[a-z0-9-]{1,64}$'),
   /** The CA of the server's certificate, if it is private. */
   ca: Type.Optional(pem),
-  /** The verifier key of the server's log. */
+  /** The public key that verifies the server's audit log. */
   logKey: Type.Optional(word),
 });
 export type Discovery = Static<typeof discoverySchema>;
@@ -48,6 +53,6 @@ export const rolesSchema = Type.Object({
 });
 export type Roles = Static<typeof rolesSchema>;
 
-/** The body of every refusal. `message` says who must do what, and clients print it. */
+/** The body of every refusal. `message` explains what to do, and clients print it. */
 export const refusalSchema = Type.Object({ code: word, message: printable(2048) });
 export type Refusal = Static<typeof refusalSchema>;

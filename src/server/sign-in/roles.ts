@@ -15,11 +15,11 @@ import { ROLES_PATH, type Roles } from './documents.ts';
 
 const NAME = 'ListSignInRoles';
 const BEARER = 'bearer ';
-/** The body is ignored. */
+/** The maximum size of the body, which is ignored. */
 const BODY_LIMIT = 1024;
 
 /**
- * The error for a token that no role trusts. With some identity providers, any person can get a token. So
+ * The error for an ID token that no role trusts. With some identity providers, any person can get a token. So
  * this counts as a refused call, for which the audit log has a rate limit. The client still gets the empty
  * list.
  */

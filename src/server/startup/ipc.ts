@@ -14,7 +14,10 @@ import type { Reloaded } from '../settings/live.ts';
 export { exitWithParent } from '../../base/wire/parent.ts';
 export { FATAL_EXIT } from '../../keys/engine/protocol/ipc.ts';
 
-/** With this argument, the API process listens nowhere. It reads all its data, and sends `drill`. */
+/**
+ * With this argument, the API process runs a restore drill: it accepts no connections, reads all its data,
+ * and sends `drill`.
+ */
 export const DRILL_ARGUMENT = 'drill';
 /**
  * With this argument, the API process only serves reads of objects, on `RETRIEVAL_SOCKET` in its data folder.
@@ -26,7 +29,7 @@ export const RETRIEVAL_SOCKET = 'retrieval.sock';
  * Messages to the API process. A new socket replaces any older one to the same process.
  * - `settings`: always the first message. `wasReady` is true if an earlier API process of this server has
  *   served clients.
- * - `engine`: carries a socket to that engine. `restarts` counts the engine's restarts.
+ * - `engine`: carries a socket to the engine that `lane` names. `restarts` counts the engine's restarts.
  * - `silent`: whether the engine has stopped answering.
  * - `obstacle`: why the key host is unavailable, for health checks. Without a summary, it is available.
  * - `hsm-host`, `volume-host`: carries a socket to that host.
@@ -56,7 +59,7 @@ export type ToApiProcess =
  * - `reload`: reload the settings, and answer with `reloaded`.
  * - `seal`: a call about the seal.
  * - `ready`: clients can connect to `endpoint`.
- * - `drill`: what the API process of a drill has read so far.
+ * - `drill`: what the API process of a restore drill has read so far.
  * - `refused`: the API process cannot start until the operator fixes the problem in `message`.
  * - `stopped`: the API process has closed everything. `problem` describes why the backup is incomplete, and
  *   is empty if it is not.
@@ -80,11 +83,11 @@ export interface Addresses {
 }
 
 export interface ApiProcessChannel {
-  /** The socket is paused. */
+  /** Receives a new socket to an engine. The socket is paused. */
   engine(lane: Lane, socket: Socket, restarts: number): void;
   silent(lane: Lane, silent: boolean): void;
   obstacle(summary: string | undefined): void;
-  /** The socket is paused. */
+  /** Receives a new socket to the HSM host. The socket is paused. */
   hsmHost(socket: Socket): void;
   volumeHost(socket: Socket): void;
   reloaded(reloaded: Reloaded): void;

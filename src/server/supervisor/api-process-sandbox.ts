@@ -15,8 +15,9 @@ import type { Settings } from '../settings/settings.ts';
 export const isSandboxed = ({ sandbox, dev }: Settings): boolean => sandbox === 'on' && !dev;
 
 /**
- * Returns the API process's plan. `more` has the paths that do not follow from the settings alone. Nothing in
- * the plan may come from a file that the API process can write.
+ * Returns the API process's *plan*: the paths that it needs, the secrets that it must not read, and the
+ * trusted files that it must not write. `more` has the paths that do not follow from the settings alone.
+ * Nothing in the plan may come from a file that the API process can write.
  */
 export function apiProcessPlan(
   settings: Settings,
@@ -25,18 +26,21 @@ export function apiProcessPlan(
 ): LaunchPlan {
   const { seal, data, recoveryFolder, keyHost, keyHostKey } = settings;
   const needs = [...apiProcessNeeds(settings), ...more];
-  // In a container, the seal is a private copy of a secret that is mounted beside the other secrets.
+  // Also protect possible copies of the seal. In a container, the seal is a private copy of a secret that is
+  // mounted beside the other secrets.
   const besideFiles = needs.filter(({ access }) => access === 'file').map(({ path }) => dirname(path));
   const copies = [
     ...besideFiles.map((folder) => join(folder, basename(seal))),
     ...[data, recoveryFolder ?? data].map((folder) => join(folder, 'seal')),
   ];
-  // With the pre-shared key, the API process could fetch the host secrets of HSMs from the key host.
+  // With a key host, protect its pre-shared key, with which the API process could fetch the secrets that
+  // unlock HSMs.
   const own = keyHost === null ? [seal, join(dirname(seal), 'next-seal')] : [keyHostKey];
   return {
     needs,
     secrets: [...new Set([...own, ...copies, ...hsmHomeProbes(settings)])],
-    // Without a configuration file, a reload reads one that appears in the working folder.
+    // Protect `lockholm.yaml` even if it does not exist, because a reload would read a file that appears in
+    // the working folder.
     trusted: [
       resolve(settingsFile ?? 'lockholm.yaml'),
       programFile('main'),

@@ -41,8 +41,8 @@ export async function findStartProblems(settings: Settings): Promise<readonly st
 }
 
 /**
- * Throws StoreError `full` if the next start must copy the store, and lacks the space. A store that is
- * missing or unreadable passes, because the start explains that.
+ * Throws StoreError `full` if the next start must copy the database, and lacks the space. A database that is
+ * missing or unreadable passes, because the server reports that when it starts.
  */
 function requireSpaceForCopy(path: string): void {
   try {
@@ -55,7 +55,7 @@ function requireSpaceForCopy(path: string): void {
 
 /**
  * A script that tests whether a user can read a file. The option `uid` of `spawnSync` would drop the user's
- * other groups, such as ssl-cert. A user without a name has none.
+ * other groups, such as ssl-cert. A user without a name has no other groups.
  */
 const READ_AS_USER = `const [uid, gid, path] = process.argv.slice(1);
 try { process.initgroups(+uid, +gid); } catch { process.setgroups([]); }

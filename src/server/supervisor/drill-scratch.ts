@@ -2,9 +2,9 @@
  * Creates and removes the temporary folder that a restore drill restores into.
  *
  * The copy is encrypted like the data folder, but if it were forgotten, it would preserve keys that are later
- * destroyed. So the drill removes it when it ends. If the drill is killed, a cleaner process removes it.
- * After a power failure, the next drill or server start removes it, and finds it through the link `drill` in
- * the data folder.
+ * destroyed. So the drill removes the copy when it ends. If the drill is killed, a cleaner process removes
+ * it. After a power failure, the next drill or server start removes it, and finds it through the link `drill`
+ * in the data folder.
  */
 
 import { spawn } from 'node:child_process';

@@ -27,9 +27,12 @@ import { encodeRootKeys } from '../../keys/seal/file/root-keys.ts';
 import type { EngineOptions, RunningEngines } from './key-backend.ts';
 
 export interface EnginesOptions extends EngineOptions {
-  /** Returns the seal's root keys. If it throws, the server stops. */
+  /** Returns the seal's root keys. If this function throws, the server stops. */
   openSeal(): SealKeys;
-  /** Whether the seal has a former root key. Engines do not pass that on, so each gets it from the seal. */
+  /**
+   * Whether the seal is being rotated, and so has a former root key too. Engines do not pass that key to each
+   * other, so each gets it from the seal.
+   */
   readonly isRotating?: boolean;
   /**
    * If set, an engine responds to the use of a key only after this function has stored a record of the use.
@@ -44,9 +47,9 @@ interface EngineProcess {
   ready: boolean;
   wasReady: boolean;
   holdsRoot: boolean;
-  /** It was started without the seal, so it gets the root key from its peer. */
+  /** Whether the engine was started without the seal, and so gets the root key from the other engine. */
   needsPeer: boolean;
-  /** A pair with the API process is being made. */
+  /** Whether a socket pair to the API process is being created. */
   pairing: boolean;
   onFlushed?: () => void;
 }
@@ -56,8 +59,8 @@ const SEAL_FD = 3;
 const GRACE_MS = 1_000;
 
 /**
- * Supervises both engines. At startup the slow engine gets the seal. After that a running engine unseals the
- * other one, and the seal is reopened only if neither has the root key.
+ * Supervises both engines. At startup the slow engine gets the seal. After that a running engine passes the
+ * root key to a restarted one, and the seal is reopened only if neither has the root key.
  */
 export class Engines implements RunningEngines {
   readonly #options: EnginesOptions;
@@ -100,7 +103,10 @@ export class Engines implements RunningEngines {
     await Promise.all(lanes.map((lane) => this.#engines[lane].child.stop(graceMs)));
   }
 
-  /** Collects the uses that an engine has only counted so far. Without them, a total would be too small. */
+  /**
+   * Collects the uses of keys that an engine has only counted so far. Without them, a total would be too
+   * small.
+   */
   async #flushUses(lane: Lane, graceMs: number): Promise<void> {
     const engine = this.#engines[lane];
     engine.child.cancelRestart();
@@ -115,7 +121,7 @@ export class Engines implements RunningEngines {
     const { starts } = this.#engines[lane];
     const stored = this.#options.storeUses?.(entries).then(() => true);
     const isStored = (await stored?.catch(() => false)) === true;
-    // A restarted engine uses the same ids for other entries.
+    // Do not answer an engine that has restarted meanwhile, because it uses the same ids for other entries.
     if (this.#engines[lane].starts === starts) this.#send(lane, { type: 'stored', id, isStored });
   }
 

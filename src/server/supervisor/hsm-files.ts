@@ -1,6 +1,6 @@
 /**
- * Moves the stores and rollback marks of HSMs to a new home folder, such as the one in the setting
- * `hsm-files`.
+ * Moves the files of HSMs (their users and keys, and the marks that detect a rollback of those) to a new
+ * *home* folder, such as the one in the setting `hsm-files`.
  *
  * The files are copied, not renamed, because an earlier API process may have made hard links to them. The
  * copy takes effect when its folder is renamed to `hsm`, and only then are the originals erased. A marker
@@ -15,6 +15,7 @@ import { readFileIfExists, replaceFileDurably, syncFolder } from '../../base/fil
 import { ignoreMissing } from '../../base/files/missing-files.ts';
 import { eraseHsmFiles, hsmMarksPath, hsmsPath } from '../../keys/hsm-host/files.ts';
 
+/** The name of the marker file, which contains the path of the earlier home. */
 const NOTE = 'moved-from';
 
 /** Moves the files. No HSM may be running. If `to` is a home already, this only completes an earlier move. */
@@ -68,7 +69,7 @@ async function eraseHome(home: string): Promise<void> {
     if (entry.isDirectory() && entry.name.startsWith('hsm-')) eraseHsmFiles(home, entry.name);
   for (const entry of await entriesOf(hsmMarksPath(home)))
     if (entry.isFile()) await rm(join(hsmMarksPath(home), entry.name));
-  // A mount point or a link stays, and is no longer used.
+  // Ignore a failure: a mount point or a link stays, and is no longer used.
   for (const folder of [hsmsPath(home), hsmMarksPath(home)]) await rmdir(folder).catch(() => undefined);
   await syncFolder(home).catch(ignoreMissing);
 }

@@ -21,8 +21,8 @@ export interface HsmHome extends Disposable {
 
 /**
  * Returns the locked folder of the HSMs' files. The caller MUST hold the lock of the data folder. If the
- * default place cannot be used, the files stay in the data folder, and `lockholm doctor` reports that.
- * Otherwise a failure rejects, with advice for the operator.
+ * default place cannot be used, the files stay in the data folder, and `lockholm doctor` reports that. Any
+ * other failure rejects, with advice for the operator.
  */
 export async function claimHsmHome(settings: Settings): Promise<HsmHome> {
   const { data } = settings;
@@ -46,8 +46,8 @@ export async function claimHsmHome(settings: Settings): Promise<HsmHome> {
 
 /**
  * Whether the files should move to the default folder beside the data folder. A second folder gains nothing
- * if the API process can read the seal. And it must be on the file system that has the files now: beside a
- * container's volume, it would be lost with the container.
+ * if the API process can read the seal. The new folder must also be on the same file system as the files are
+ * now, because a folder beside a container's volume would be lost with the container.
  */
 function canMoveBesideData(settings: Settings): boolean {
   const { data, seal, keyHost, keyHostKey } = settings;

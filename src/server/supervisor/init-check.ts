@@ -1,6 +1,7 @@
 /**
- * Checks init files in a process of their own. Each service validates its own section, so the check loads all
- * services, and that code must stay out of the process that has the root key.
+ * Checks init files (the lists of resources to create at startup) in a process of their own. Each service
+ * validates its own section, so the check loads all services, and that code must stay out of the process that
+ * has the root key.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

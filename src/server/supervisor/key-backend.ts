@@ -1,7 +1,8 @@
 /**
  * The supervisor's only interface to the seal and the engines: docs/internals/decisions/key-host.md.
  * `LocalKeys` implements it in this process, and `KeyHostClient` implements it by calling a key host, which
- * runs a `LocalKeys` in turn. No member returns the root key, a domain key or key material.
+ * runs a `LocalKeys` in turn. No member returns the root key, the keys below it, or the material of any KMS
+ * key.
  */
 import type { Socket } from 'node:net';
 import type { BackoffOptions } from '../../base/processes/backoff.ts';
@@ -15,22 +16,25 @@ import type { Settings } from '../settings/settings.ts';
 export interface Obstacle {
   /** The name of the alert. */
   readonly problem: 'Sealed' | 'KeyHostUnavailable';
-  /** For health checks, which any client can request. It has no address, path or share holder. */
+  /**
+   * The reason for health checks, which any client can request. It names no address, path or holder of an
+   * unseal share.
+   */
   readonly summary: string;
-  /** For the operator. */
+  /** The reason for the operator, with advice. */
   readonly message: string;
 }
 
 export interface KeyBackend {
   readonly obstacle: Obstacle | undefined;
   /**
-   * Identifies the root keys that new engines get. It changes when a rotation begins, and when it ends. The
-   * API process and the engines MUST then be restarted.
+   * Identifies the root keys that new engines get. It changes when a rotation of the seal begins, and when it
+   * ends. The API process and the engines MUST then be restarted.
    */
   readonly keysId: string;
   /**
-   * Calls `listener` whenever `obstacle` may have changed, or `keysId` other than through `call`. Returns a
-   * function that stops this.
+   * Calls `listener` whenever `obstacle` may have changed, and when `keysId` may have changed without a
+   * `call`. Returns a function that removes the listener.
    */
   watch(listener: () => void): () => void;
   /**
@@ -44,11 +48,14 @@ export interface KeyBackend {
    */
   call(request: SealRequest): Promise<SealReply>;
   /**
-   * Resolves with the 32 bytes that automatically unlock the HSMs of a family of clusters. The caller erases
-   * them.
+   * Resolves with the 32 bytes that automatically unlock the HSMs of a family (a cluster and its clones). The
+   * caller erases them.
    */
   hostSecret(family: string): Promise<Buffer>;
-  /** Whether the seal can decrypt a domain state: see docs/internals/formats/domain-state.md. */
+  /**
+   * Whether the seal can decrypt a domain state, the encrypted list of a server's top-level keys:
+   * docs/internals/formats/domain-state.md.
+   */
   opensDomainState(blob: Uint8Array): Promise<boolean>;
   /** Starts two engines that no other caller shares. It may throw SealError, and then starts nothing. */
   startEngines(options: EngineOptions): RunningEngines;
@@ -77,13 +84,13 @@ export interface EngineOptions {
 }
 
 /**
- * A pair of running engines. The engines are restarted as needed. After a restart of both, they have no
- * domain state.
+ * A pair of running engines. A `Lane` names one of the two. The engines are restarted as needed. After a
+ * restart of both, the API process must load the server's keys into them again.
  */
 export interface RunningEngines {
   /** Requests a new socket pair, which is passed to `onPair` as soon as the engine is ready. */
   requestPair(lane: Lane): void;
-  /** Undefined while the engine is not a process of this machine. */
+  /** Returns the engine's process id, or undefined while the engine is not a process of this machine. */
   pid(lane: Lane): number | undefined;
   /** Stops the engines, and kills them after `graceMs`. */
   stop(graceMs?: number): Promise<void>;

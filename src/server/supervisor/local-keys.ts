@@ -26,7 +26,7 @@ export class LocalKeys implements KeyBackend {
   readonly #opened = new AbortController();
   readonly #storeUses: StoreUses | undefined;
 
-  /** A key host gives `storeUses`, so that all its engines record the uses of keys. */
+  /** A key host passes `storeUses`, so that all its engines record the uses of keys. */
   constructor(seal: ServerSeal, storeUses?: StoreUses) {
     this.#seal = seal;
     this.#storeUses = storeUses;
@@ -51,7 +51,10 @@ export class LocalKeys implements KeyBackend {
     return () => signal.removeEventListener('abort', listener);
   }
 
-  /** Retries the seal's automatic slots, until one of them or an arriving share unseals it. */
+  /**
+   * Retries the seal's automatic ways to unseal (its slots), until one succeeds, or until enough people have
+   * sent their shares.
+   */
   async open(stop: AbortSignal, onWaiting?: (obstacle: Obstacle) => void): Promise<void> {
     const signal = AbortSignal.any([stop, this.#opened.signal]);
     for (let failures = 1; !this.#seal.isOpen && !signal.aborted; failures += 1) {
@@ -92,7 +95,7 @@ export class LocalKeys implements KeyBackend {
     this.#seal.recordUser();
   }
 
-  /** Nothing stays open between calls. */
+  /** Does nothing, because nothing stays open between calls. */
   close(): void {}
 
   #noteOpening(): void {
@@ -100,7 +103,7 @@ export class LocalKeys implements KeyBackend {
   }
 }
 
-/** Creates the seal of a new server, and reads the seal. Rejects with advice for the operator. */
+/** Creates the seal if the server is new, and then reads the seal. Rejects with advice for the operator. */
 export const openLocalKeys: OpenKeyBackend = async (settings, read) => {
   const { data, seal, store } = settings;
   if (isNewServer(settings) && !existsSync(seal))
@@ -110,8 +113,10 @@ export const openLocalKeys: OpenKeyBackend = async (settings, read) => {
       () => dirname(seal),
     );
   if (store === null) return new LocalKeys(new ServerSeal(seal, read));
-  // A node's disk can be lost, so its database must depend only on a seal that the operator has given to a
-  // start. Version 0.3.0 wrote that file to the data folder, where the API process could read it.
+  // On a node, a changed seal is written to `next-seal`, and is discarded unless the operator installs it
+  // before the next start. A node's disk can be lost, so the database must depend only on a seal that the
+  // operator has supplied. Version 0.3.0 wrote `next-seal` to the data folder, where the API process could
+  // read it.
   for (const path of [nextSealPath(seal), join(data, 'next-seal')]) rmSync(path, { force: true });
   return new LocalKeys(new ServerSeal(seal, read, nextSealPath(seal)));
 };

@@ -13,7 +13,7 @@ import { listenOnce } from './preflight.ts';
 import { startSupervisor } from './supervisor.ts';
 import type { Supervisor, SupervisorOptions } from './supervisor-options.ts';
 
-/** The settings in which a node differs from what the operator gave. */
+/** The settings in which a node differs from the configured ones. */
 export type NodePlace = Pick<Settings, 'data'> & Partial<Settings>;
 
 /**
@@ -31,7 +31,8 @@ export async function placeNodes(settings: Settings, data: string): Promise<read
   return Array.fromAsync({ length: nodes }, async (_, index) => ({
     ...shared,
     data: index === 0 ? data : (await openDataFolder(join(data, 'nodes', `${index + 1}`))).path,
-    // A scrape or a probe must always reach the same node.
+    // Each node gets its own admin port, because a scrape of the metrics or a health probe must always reach
+    // the same node.
     adminListen: adminListen && { ...adminListen, port: adminListen.port && adminListen.port + index },
   }));
 }
@@ -56,7 +57,7 @@ async function shareConsole({ consoleListen, listen }: Settings): Promise<Listen
 
 /** Starts a supervisor for each node. All reload together, and all stop if one has a fatal error. */
 export function superviseNodes(nodes: readonly SupervisorOptions[]): Pick<Supervisor, 'stop' | 'stopped'> {
-  // Each supervisor listens for signals.
+  // Raise the limit on listeners, because each supervisor listens for signals.
   setMaxListeners(process.getMaxListeners() + nodes.length, process);
   const all: readonly Supervisor[] = nodes.map((node) =>
     startSupervisor({

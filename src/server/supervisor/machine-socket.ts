@@ -17,7 +17,9 @@ export interface MachineState {
   readonly Address: string;
   /** `Since` is in ISO 8601. */
   readonly Connections: readonly { readonly From: string; readonly Since: string }[];
-  /** The id of its main process. `serveMachineSocket` adds it, and a machine on 0.5.0 omits it. */
+  /**
+   * The id of the host's main process. `serveMachineSocket` adds it, and a host on version 0.5.0 omits it.
+   */
   readonly ProcessId?: number;
 }
 
@@ -33,7 +35,10 @@ export const refusal = (message: string): Reply => [400, { code: 'MachineExcepti
 const NOT_A_SERVER =
   'This is not a server, and `lockholm doctor` shows its state. Run this command on the server.';
 
-/** Resolves with a function that closes the socket. `answerOthers` gets every call but `DescribeMachine`. */
+/**
+ * Serves the socket, and resolves with a function that closes the socket. `answerOthers` gets every call but
+ * `DescribeMachine`.
+ */
 export async function serveMachineSocket(
   data: string,
   describe: () => MachineState,
@@ -51,7 +56,10 @@ export async function serveMachineSocket(
   };
 }
 
-/** Calls `stop` at SIGTERM and SIGINT, and if the channel to a parent closes because `init` was killed. */
+/**
+ * Calls `stop` at SIGTERM and SIGINT, and if the channel to a parent closes because `lockholm init` was
+ * killed.
+ */
 export function onStopRequest(stop: () => void): void {
   process.on('SIGTERM', stop).on('SIGINT', stop).once('disconnect', stop);
   process.channel?.unref();

@@ -40,7 +40,8 @@ export async function checkEveryStart(
   if (settings.store !== null) checkNodeStart(settings);
   await refuseOldFolder(settings.data);
   if (isNewServer(settings)) {
-    // A folder that cannot be entered, as after a restore by root, only seems to be empty.
+    // Check the permissions of a folder that cannot be entered, as after a restore by root. Such a folder
+    // only seems to be empty.
     if (existsSync(settings.data) && !existsSync(`${settings.data}/.`))
       await checkFolderAccess(settings.data);
     requireUnusedSeal(settings.seal, settings.data);
@@ -75,8 +76,8 @@ export async function checkFirstStart(settings: Settings): Promise<void> {
   const { data, listen } = settings;
   if (hasMarkerFile(data)) return;
   checkSeal(settings);
-  // A server that has data starts without its repository, so that it can still decrypt. A new node may have
-  // data.
+  // Check the repository only for a new single server. A server that has data starts without its repository,
+  // so that it can still decrypt, and a new node may have data in its database.
   if (settings.store === null && !holdsData(data)) await checkRepository(settings);
   await explainListenError(
     listen,
@@ -119,8 +120,8 @@ export function checkSeal({ seal, data, keyHost }: Settings): void {
 }
 
 /**
- * Throws unless a node of a high-availability cluster can start. It never creates a seal: the database may
- * need another one, and the only copy would be lost with the node.
+ * Throws unless a node of a high-availability cluster can start. A node never creates a seal: the database
+ * may need another seal, and the only copy of a new seal would be lost with the node.
  */
 function checkNodeStart({ data, seal, keyHost }: Settings): void {
   if (existsSync(storePath(data)) || existsSync(hsmsPath(data)))
@@ -156,8 +157,8 @@ const RESTORE =
   'or restore a backup into a new folder with `lockholm backup restore BACKUP --data NEW-FOLDER`';
 
 /**
- * Throws DataFolderError `foreign` if the database, the journal or the node's name has been lost. A first
- * start creates them in that order, so each proves that those before it existed.
+ * Throws DataFolderError `foreign` if the database, the audit log or the file with the node's name has been
+ * lost. A first start creates them in that order, so each proves that those before it existed.
  */
 export function requireWholeFolder(data: string): void {
   const store = storePath(data);

@@ -1,7 +1,7 @@
 /** The handle of a running server, which `serve` returns to the command that started it. */
 
 export interface RunningServer {
-  /** Resolves when clients can connect, for the first time. */
+  /** Resolves the first time that clients can connect. */
   readonly ready: Promise<ServerSummary>;
   /** Resolves when all processes have stopped. */
   readonly stopped: Promise<Stopped>;
@@ -17,13 +17,13 @@ export interface ServerSummary {
   readonly version: string;
   readonly endpoint: string;
   readonly consoleUrl?: string | undefined;
-  /** Absolute paths. */
+  /** The absolute path of the data folder. `seal` is an absolute path too. */
   readonly data: string;
   readonly seal: string;
   readonly sealBesideData: boolean;
-  /** Any access key is accepted. */
+  /** Whether the server runs with `--dev`, and so accepts any access key. */
   readonly dev: boolean;
-  /** Certificate authority that clients have to trust. */
+  /** The file of the certificate authority that clients must trust. */
   readonly caBundle?: string;
   /** The command with which users sign in, if single sign-on is configured. */
   readonly login?: string;

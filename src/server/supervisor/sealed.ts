@@ -1,6 +1,7 @@
 /**
  * Runs while the server cannot use keys, because it is sealed or its key host is unavailable. The server
- * reports itself as alive but not ready, with the reason, and accepts unseal shares on the operator's socket.
+ * reports itself as alive but not ready, with the reason, and accepts *shares* on the operator's socket. A
+ * quorum of people can unseal the server by each sending their share.
  */
 
 import { once } from 'node:events';
@@ -28,7 +29,8 @@ export async function waitUntilOpen(
   await using closing = new AsyncDisposableStack();
   if (adminListen !== null)
     closing.defer(await answerProbes(adminListen, first.problem, () => obstacle().summary));
-  // The share that completes the unseal must get its answer before the socket closes.
+  // Track the pending responses, because the share that completes the unseal must get its answer before the
+  // socket closes.
   const answered = new Set<Promise<unknown>>();
   const operator = closing.adopt(
     httpServer(
@@ -92,7 +94,7 @@ export function parseUnsealRequest(body: string): string {
     const share: unknown = JSON.parse(body)?.Share;
     if (typeof share === 'string') return share;
   } catch {
-    // The message of a SyntaxError may quote the share.
+    // Discard the SyntaxError, because its message may quote the share.
   }
   throw new SealError('refused', 'The request is not JSON of the form {"Share": "..."}.');
 }

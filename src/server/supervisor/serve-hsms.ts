@@ -51,6 +51,7 @@ export async function serveHsms(
   const keyFile = join(data, 'hsm-host-key');
   if (!existsSync(hsmsPath(data)) && !existsSync(settings.seal)) createSealFile(settings.seal);
   const sealKeys = () => openByFile(loadSeal(settings.seal).seal);
+  // Fail now if the seal cannot be unsealed.
   sealKeys();
   const id = await ensureMachineId(hostIdPath(data));
   await writeBackupTarget(data, backupTarget);
@@ -71,7 +72,8 @@ export async function serveHsms(
   const listener = new ServerListener({
     key,
     allow: settings.servers.allow,
-    // A tenant's machine sends its key to the server itself.
+    // Only the operator's hosts accept enrollment codes. A tenant's machine sends its pre-shared key to the
+    // server itself.
     codesIn: settings.as === 'tenant-hsm-host' ? undefined : data,
     lastCommit: new LastCommit(lastCommitPath(data)),
     log,
@@ -93,7 +95,7 @@ export async function serveHsms(
   const port = await explainListenError(settings.listen, listener.listen(settings.listen));
   const address = hostAndPort({ ...settings.listen, port });
   closeSocket = await serveMachineSocket(data, () => machineState(address, listener.connections));
-  // A stop during that call has missed the socket, which would keep the process alive.
+  // Close the socket if a stop has begun while it was being opened. The socket would keep the process alive.
   if (stopping) await closeSocket();
   return {
     version: lockholmVersion(),

@@ -86,7 +86,7 @@ export interface ServedVolumes {
   readonly version: string;
   /** The address at which the host listens for nodes. */
   readonly address: string;
-  /** Absolute paths. */
+  /** The absolute path of the data folder. `keyFile`, the pre-shared key, is an absolute path too. */
   readonly data: string;
   readonly keyFile: string;
   /** Resolves when all processes have stopped, with the reason if that was an error. */

@@ -43,13 +43,14 @@ const apiProcessEnvironment = {
   ...childEnvironment(),
   // Each disk write blocks one thread. With the default of four, writes of different objects would queue.
   UV_THREADPOOL_SIZE: '16',
-  // The API process gets no proxy variables. Its proxies are in the settings.
+  // Pass the variables that name trusted CAs. The API process gets no proxy variables, because its proxies
+  // are in the settings.
   ...Object.fromEntries(Object.keys(TRUST_VARIABLES).map((name) => [name, process.env[name]])),
 };
 
 /**
- * The API process gets the variables with AWS credentials only if the backup's bucket has no credentials
- * file.
+ * Returns the environment variables with AWS credentials, which the API process gets only if the backup's
+ * bucket has no credentials file.
  */
 const bucketCredentials = (bucket: BucketSettings | undefined): NodeJS.ProcessEnv =>
   bucket?.credentials === null
@@ -172,7 +173,8 @@ export async function serve(
 async function unseal(keys: KeyBackend, settings: Settings): Promise<boolean> {
   const stopping = new AbortController();
   const stop = (): void => stopping.abort();
-  // The settings are read again for each attempt, so a request to reload them needs no action.
+  // Ignore SIGHUP unless it means that the terminal was closed. The settings are read again for each attempt,
+  // so they need no reload.
   const onHangup = (): unknown => isatty(0) && stop();
   process.on('SIGTERM', stop).on('SIGINT', stop).on('SIGHUP', onHangup);
   stopWithParent(stop);
@@ -184,7 +186,7 @@ async function unseal(keys: KeyBackend, settings: Settings): Promise<boolean> {
   }
 }
 
-/** Marks and locks the folder. */
+/** Opens and locks the data folder, and checks that it is complete and belongs to a server. */
 async function claimDataFolder(settings: Settings): Promise<{ data: string; unlock: () => void }> {
   const { path: data } = await openDataFolder(settings.data);
   if (!isReplacing(data)) {

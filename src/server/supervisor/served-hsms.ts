@@ -2,7 +2,7 @@
 import type { BackupTarget } from '../../keys/hsm-host/backup-target.ts';
 import type { Stopped } from './running-server.ts';
 
-/** The data folder of a host before it starts. It may not exist yet. */
+/** The data folder of an HSM host before it starts. It may not exist yet. */
 export interface HostFolder {
   readonly data: string;
   readonly hostId: string | undefined;
@@ -24,7 +24,7 @@ export interface RunningHost {
 
 export interface ServedHsms extends RunningHost {
   readonly version: string;
-  /** Absolute paths. */
+  /** The absolute path of the data folder. `keyFile`, the pre-shared key, is an absolute path too. */
   readonly data: string;
   readonly keyFile: string;
   readonly sealBesideData: boolean;

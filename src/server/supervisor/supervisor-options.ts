@@ -20,36 +20,38 @@ export interface SupervisorOptions {
     readonly main: string;
     readonly argv: readonly string[];
     /**
-     * Sent as the first IPC message. Arguments would be visible to all users of the machine, and limited in
-     * length.
+     * The settings, which are sent as the first IPC message. Command-line arguments would be visible to all
+     * users of the machine, and limited in length.
      */
     readonly settings: JsonObject;
     readonly env: Readonly<NodeJS.ProcessEnv>;
     /**
-     * Called at each start, with the settings that the API process gets. Without a plan, it is not confined.
+     * Returns the sandbox's rules for these settings, at each start. If there are no rules, the API process
+     * is not confined.
      */
     readonly sandbox?: (settings: JsonObject) => LaunchPlan | undefined;
-    /** The program that enters the sandbox. Default: base/processes/launcher.ts. */
+    /** The program that enters the sandbox. The default is base/processes/launcher.ts. */
     readonly launcher?: string;
   };
   /** The data folder, for volumes and the backups of HSMs. */
   readonly data: string;
-  /** The folder of the HSMs' own files. Default: `data`. */
+  /** The folder of the HSMs' own files. The default is `data`. */
   readonly hsmHome?: string;
-  /** The address for NBD clients. Default: any free port on loopback. */
+  /** The address for clients of volumes (NBD). The default is any free port on loopback. */
   readonly volumeListen?: VolumeProcessOptions['listen'];
-  /** The setting `devices`, for the host of the HSMs. */
+  /** The hardware HSMs in the setting `devices`, for the HSM host. */
   readonly devices?: HostProcessOptions['devices'];
   /** The seal and the engines. The backend MUST have been opened, and the caller closes it. */
   readonly keys: KeyBackend;
   /**
-   * Called in place of starting an API process while `keys` has an obstacle. Resolves when that is gone, or
-   * when `stop` aborts. Without it, an API process that cannot start for lack of keys ends the supervisor.
+   * Called instead of starting an API process while keys cannot be used, for example while the server is
+   * sealed. Resolves when keys can be used again, or when `stop` aborts. If this option is absent, an API
+   * process that cannot start for lack of keys ends the supervisor.
    */
   readonly waitForKeys?: (stop: AbortSignal) => Promise<void>;
   /** Set if other supervisors use the same seal, which then must not change. */
   readonly isSealShared?: boolean;
-  /** Milliseconds that the API process may take to drain. Default 10,000. */
+  /** The milliseconds that the API process may take to answer its pending requests. The default is 10,000. */
   readonly drainMs?: number;
   /** Further milliseconds that a stop may take to complete the backup. It is absent without a repository. */
   readonly backupMs?: number;
@@ -59,11 +61,11 @@ export interface SupervisorOptions {
   readonly log?: Log;
   /** Reads the settings again after a SIGHUP or a request of the API process. */
   readonly reload?: () => Reloaded;
-  /** Called instead of `reload` when the API process requests one. */
+  /** Called instead of `reload` when the API process requests a reload. */
   readonly onReloadRequested?: () => void;
   /** Called when clients can connect, after each start of the API process. */
   readonly onReady?: (addresses: Addresses) => void;
-  /** Called with the progress and the result of a drill. */
+  /** Called with the progress and the result of a restore drill. */
   readonly onDrill?: (counts: DrillCounts, isComplete: boolean) => void;
   /** Called with advice for the operator if the API process cannot start. The server then stops. */
   readonly onRefused?: (message: string) => void;
@@ -82,6 +84,9 @@ export interface Supervisor {
   readonly isStopping: boolean;
   /** Reads the settings again, as for SIGHUP. The API process logs the result. */
   reload(): void;
-  /** For status and tests; undefined while that child is being restarted. */
+  /**
+   * Returns the process id of an engine, the API process (`front`) or the HSM host, for the status and for
+   * tests. Returns undefined while that child is being restarted.
+   */
   pid(child: Lane | 'front' | 'hsm-host'): number | undefined;
 }

@@ -4,9 +4,9 @@
  * request.
  *
  * It starts the API process and the engines as separate processes, and the hosts of HSMs and volumes when the
- * API process asks for them. It connects them with pairs of sockets, and restarts any that ends. On a stop,
- * the API process stops first, because it needs the others to answer its pending requests and to complete the
- * backup.
+ * API process asks for them. It connects them with pairs of sockets, and restarts any process that ends. On a
+ * stop, the API process stops first, because it needs the others to answer its pending requests and to
+ * complete the backup.
  */
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -37,13 +37,14 @@ const GRACE_MS = 1_000;
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
 export const API_PROCESS_FLAGS = [
-  // Under load, V8's own limit can stay so close to the API process's 40 MiB that it marks the whole heap
-  // every two seconds.
+  // Raise the first limit of the heap. Under load, V8's own limit can stay so close to the API process's 40
+  // MiB that V8 marks the whole heap every two seconds.
   '--initial-old-space-size=128',
-  // On a large machine, V8 lets the heap grow to four times what is live, and gives each thread 128 MiB for
-  // new objects.
+  // Limit the heap's growth. On a large machine, V8 otherwise lets the heap grow to four times what is live,
+  // and gives each thread 128 MiB for new objects.
   '--heap-growing-percent=50',
-  // Half of this saves 35 MiB, but small uploads then take a tenth more CPU time.
+  // Limit the space for new objects. Half of this size would save 35 MiB, but small uploads would then take a
+  // tenth more CPU time.
   '--max-semi-space-size=32',
   // Few new objects survive, so helper threads would spend more time waiting for each other than collecting.
   '--no-parallel-scavenge',
@@ -76,7 +77,7 @@ class Running implements Supervisor {
   readonly #onHangup: () => void = isatty(0) ? this.#onSignal : () => this.reload();
   /** The settings for the next start of the API process. */
   #settings: JsonObject;
-  /** The plan of the present API process. */
+  /** The sandbox rules of the present API process. */
   #sandbox: LaunchPlan | undefined;
   readonly #stop = new AbortController();
   /** Pending while the API process and the engines are restarted, with other root keys or after an outage. */
@@ -84,11 +85,11 @@ class Running implements Supervisor {
   /** The root keys for which the present API process and engines were started. */
   #keysId = '';
   readonly #unwatchKeys: () => void;
-  /** The last obstacle that was logged. */
+  /** The last logged reason why keys cannot be used. */
   #obstacle: string | undefined;
   /**
-   * `disturbed`: keys were unavailable during its start, so a failed start does not imply a problem with the
-   * data.
+   * `disturbed`: keys were unavailable during the API process's start, so a failed start does not imply a
+   * problem with the data.
    */
   #apiProcessState: 'starting' | 'disturbed' | 'ready' = 'starting';
   #wasReady = false;
@@ -260,7 +261,7 @@ class Running implements Supervisor {
     apiProcess.send(first, undefined, {}, () => undefined);
     this.#liveness.watch();
     this.#apiProcessState = 'starting';
-    // An engine that is not ready yet is paired when it is.
+    // Request sockets to both engines. An engine that is not ready yet connects once it is.
     for (const lane of lanes) this.#engines.requestPair(lane);
     return apiProcess;
   }

@@ -49,7 +49,7 @@ function removeAbandoned(parent: string): void {
     try {
       rmSync(join(parent, name), { recursive: true, force: true });
     } catch {
-      // It belongs to another user.
+      // Skip a folder that cannot be removed, because it belongs to another user.
     }
   }
 }

@@ -16,7 +16,8 @@ export const matchesGmac = ({ gmac }: FileRef, bytes: Buffer): boolean =>
   gmac !== undefined && new Gmac(gmac).update(bytes).digest() === gmac;
 
 /**
- * Implements `GoodCopies.readRanges`. Content never changes, so any archive can be used, even a damaged one.
+ * Returns the bytes of each range (a part of a file), or undefined if no copy matches its checksum. Content
+ * never changes, so any archive of the repository can be used, even a damaged one.
  */
 export async function readRanges(
   repository: Repository,
@@ -39,8 +40,9 @@ export async function readRanges(
 }
 
 /**
- * Implements `GoodCopies.readFile`. It uses the row's checksum, because an attacker who can write to the
- * repository can forge the checksum that is stored with the copy.
+ * Passes the copy of a whole file to `take` in chunks, and returns whether it matches the checksum in the
+ * database row. An attacker who can write to the repository could forge the checksum that is stored with the
+ * copy.
  */
 export async function readFile(
   repository: Repository,

@@ -1,6 +1,7 @@
 /**
  * Reads audit log blocks from a backup repository, for repairs and restores. The blocks come from the log
- * files that snapshots refer to, or else from the recovery points that first stored them.
+ * files that snapshots refer to, or else from the recovery points that first stored them. A block holds
+ * consecutive entries, and a *frame* is a block together with the index of its first entry and their count.
  */
 
 import { createHash, hash } from 'node:crypto';
@@ -19,7 +20,10 @@ import { copyName, listNumbered, type Repository } from '../repository/repositor
 
 type IsAuthentic = (archive: Archive<RecoveryPoint>) => Promise<boolean> | boolean;
 
-/** See `GoodCopies.readBlocks`. */
+/**
+ * Yields the frames with the entries from `first` up to, but excluding, `end`. Ends early at the first entry
+ * that no authentic archive contains.
+ */
 export async function* readBlocks(
   repository: Repository,
   first: number,
@@ -113,7 +117,7 @@ export async function* framesOfPoints(
   }
 }
 
-/** Returns how many of the recovery points certainly end before the entry `index`. */
+/** Returns how many of the recovery points certainly have no audit log entry at `index` or later. */
 async function countPointsBefore(repository: Repository, names: readonly string[], index: number) {
   let low = 0;
   for (let high = names.length; low < high; ) {

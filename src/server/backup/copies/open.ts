@@ -1,6 +1,6 @@
 /**
- * Implements the interfaces in contract.ts, through which the scrub reads intact copies from the backup
- * repository and checks the repository's own files.
+ * Implements the interfaces in contract.ts, through which the scrub (the background check that repairs
+ * damage) reads intact copies from the backup repository and checks the repository's own files.
  */
 
 import { isMissingFile } from '../../../base/files/missing-files.ts';
@@ -52,7 +52,7 @@ async function* stream<T>(open: OpenRepository, work: (repository: Repository) =
   await requireRepository(opened.repository);
 }
 
-/** Creates a `GoodCopies`, which needs no backup writer and reads none of the server's rows. */
+/** Creates a reader of intact copies. It needs no backup writer, and does not read the server's database. */
 export const openGoodCopies = (open: OpenRepository, authenticator: RowAuthenticator): GoodCopies => ({
   findRows: (refs) =>
     use(open, (repository) =>
@@ -104,6 +104,7 @@ export function openBackupCopies({
   };
 }
 
+/** Wraps a repository so that each listing and read first waits for the rate limiter `pace`. */
 const paced = (repository: Repository, pace: ReadThrottle): Repository => ({
   ...repository,
   async list(folder) {
@@ -112,7 +113,8 @@ const paced = (repository: Repository, pace: ReadThrottle): Repository => ({
   },
   async read(name, at, size) {
     await pace(size);
-    // Pruning may have removed the file during the pause. The walks expect the error that a bucket gives.
+    // Pruning may have removed the file during the pause. Report that as a missing file, as a bucket does,
+    // because the callers in walk.ts expect that error.
     return repository.read(name, at, size).catch((error: unknown) => {
       throw isMissingFile(error) ? missingFile(name) : error;
     });

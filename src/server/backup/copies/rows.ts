@@ -1,4 +1,7 @@
-/** Searches the archives of a backup repository for the newest intact copies of database rows. */
+/**
+ * Searches the archives (recovery points and snapshots) of a backup repository for the newest intact copies
+ * of database rows.
+ */
 
 import { stateOf } from '../../platform/audit/fresh-rows/state-map.ts';
 import type { Row, RowRef } from '../../platform/database/contract.ts';
@@ -14,9 +17,10 @@ export const rowKey = ({ table, id }: RowRef): string => `${table} ${id}`;
 export type RowRecord = readonly [Extract<RecordHeader, { 0: 'row' }>, Buffer];
 
 /**
- * Returns the newest record of each row that passes `isGood`. Unless a row's state is given, the search for
- * it ends at its deletion, and at an intact snapshot that lacks it. So it usually reads no further back than
- * the last snapshot. Without `recordsOf`, it searches damaged archives too, so `isGood` MUST check the MAC.
+ * Returns the newest record of each row that passes `isGood`. Unless the reference has a `state` (the hash of
+ * the required version), the search for a row ends at the row's deletion, or at an intact snapshot that lacks
+ * the row. So the search usually reads no further back than the last snapshot. Without `recordsOf`, damaged
+ * archives are searched too, so `isGood` MUST check the MAC.
  */
 export async function findRows(
   repository: Repository,
@@ -35,6 +39,8 @@ export async function findRows(
   for (const name of archives.sort((a, b) => pointNumberOf(a) - pointNumberOf(b)).reverse()) {
     if (wanted.size === 0) break;
     if (pointNumberOf(name) > lastPoint) continue;
+    // The rows whose search continues past a snapshot: those with a `state`, and those that have a bad record
+    // here.
     const existing = new Set(states.keys());
     for await (const [head, body] of recordsOf(name)) {
       const key = rowKey({ table: head[1], id: head[2] });

@@ -1,10 +1,10 @@
 /**
- * Checks the files of a backup repository for the scrub, while the server writes to the repository and prunes
- * it.
+ * Checks the files of a backup repository for the scrub (the background check for damage), while the server
+ * writes to the repository and prunes it.
  *
- * `backup verify` follows each point to its files, and cannot be interrupted. This walk instead takes the
- * files in the order of their listings, so it can stop anywhere and reads each of them once. Listings do not
- * show missing files, so `findMissing` looks for those separately.
+ * `backup verify` follows each recovery point to its files, and cannot be interrupted. This walk instead
+ * takes the files in the order of their listings, so it can stop anywhere and reads each of them once.
+ * Listings do not show missing files, so `findMissing` looks for those separately.
  */
 
 import { ignoreDamage } from '../errors.ts';
@@ -32,24 +32,29 @@ import {
 import { unusedCopies } from '../write/unused-copies.ts';
 import type { CheckedFile } from './contract.ts';
 
-/** The folders in the order of the walk. The rows come before the content. */
+/**
+ * The folders whose files are named by recovery point number, in the order of the walk. Those with database
+ * rows come before those with content.
+ */
 const NUMBERED = ['points', 'snapshots', 'clusters', 'content', 'ranges'];
 
 /**
- * Implements `BackupCopies.checkFiles`. A cursor consists of a folder's position in the walk, and the name of
- * a file.
+ * Checks each file after the cursor `after`, and yields the result. A cursor consists of a folder's position
+ * in the walk, and the name of a file.
  */
 export async function* checkFiles(repository: Repository, after: string): AsyncGenerator<CheckedFile> {
   await requireRepository(repository);
   if (after === '')
     yield { name: IDENTITY_FILE, isIntact: !(await hasWrongIdentity(repository)), cursor: '0' };
   const first = await firstReadable(repository);
-  // The image of a cluster keeps the number of the recovery point that first had it.
+  // The backup file of an HSM cluster keeps the number of the recovery point that first had it, so it may be
+  // needed although its number is below `first`.
   const images =
     (await findNewestRecoveryPoint(repository)).head?.summary.clusters.map(({ copy }) => copy) ?? [];
   for (const folder of [...NUMBERED, ...(await listShards(repository))]) {
     const isNumbered = NUMBERED.includes(folder);
     const place = isNumbered ? String(NUMBERED.indexOf(folder) + 1) : folder;
+    // Skip the folders that the cursor has passed. `~` sorts after the space in a cursor.
     if (`${place}~` < after) continue;
     for (const name of await (isNumbered ? listNumbered(repository, folder) : repository.list(folder))) {
       const cursor = `${place} ${name}`;
@@ -92,7 +97,10 @@ async function firstReadable(repository: Repository): Promise<number> {
   return firstRetained(repository);
 }
 
-/** See `BackupCopies.findMissing`. Temporary files are in `scratch`. */
+/**
+ * Yields the names of missing archives, and of the missing copies that the newest recovery point needs.
+ * `scratch` is the folder for temporary files.
+ */
 export async function* findMissing(repository: Repository, scratch: string): AsyncGenerator<string> {
   await requireRepository(repository);
   if (await hasWrongIdentity(repository)) yield IDENTITY_FILE;
@@ -111,7 +119,8 @@ export async function* findMissing(repository: Repository, scratch: string): Asy
   async function* stored(): AsyncGenerator<string> {
     for await (const name of listCopies(repository)) yield withoutAlias(name);
   }
-  // With the two lists exchanged, this yields the needed copies that are not stored.
+  // `unusedCopies` yields the names of one list that the other lacks. With its arguments exchanged, it yields
+  // the needed copies that are not stored.
   for await (const name of unusedCopies(copiesSince(repository, snapshot), stored(), scratch))
     if (
       !(await findCopy(repository, name).catch(ignoreDamage)) &&
@@ -133,6 +142,7 @@ async function* absentArchives(repository: Repository, head: RecoveryPoint): Asy
   yield pointName(expected - 1);
   const indexes = new Set(await listNumbered(repository, 'content'));
   const ranges = new Set(await listNumbered(repository, 'ranges'));
+  // Pruning may have removed the archives of ranges before this number.
   const thinned = pointNumberOf((await listNumbered(repository, 'thinned')).at(-1) ?? '0');
   for (const index of indexes) {
     if (!ranges.has(rangesName(index)) && pointNumberOf(index) >= thinned) yield rangesName(index);
@@ -142,8 +152,9 @@ async function* absentArchives(repository: Repository, head: RecoveryPoint): Asy
 }
 
 /**
- * Yields the content indexes that were written before the recovery point `head`, and are gone. An archive of
- * ranges proves that its index existed, unless the archive is left over from a failed attempt.
+ * Yields the content indexes (the lists of content copied for a recovery point) that were written before the
+ * recovery point `head`, and are gone. An archive of ranges proves that its index existed, unless the archive
+ * is left over from a failed attempt.
  */
 export async function* findAbsentIndexes(
   repository: Repository,

@@ -16,8 +16,8 @@ import { PROGRESS_ROW, PRUNE_ROW, progressTable, pruneTable, unsavedKeyTable } f
 
 export interface SharedBackupParts extends BackupWriterParts {
   /**
-   * Returns the ids of the rows that list keys which are not backed up yet. All of these rows have been
-   * committed.
+   * Returns the ids of the database rows that list key material which is not backed up yet. All of these rows
+   * have been committed.
    */
   readonly unsavedKeyRows: () => readonly string[];
 }
@@ -34,20 +34,28 @@ export class LeaderBackup {
   readonly #parts: SharedBackupParts;
   readonly #running: Promise<void>;
   /**
-   * The position in the change feed that this node has caught up with. Any later read snapshot includes it.
+   * The position in the change feed (the list of changed rows, in commit order) that this node has caught up
+   * with. Any later read snapshot includes it.
    */
   #seen = '0';
+  /**
+   * The position that the newest recovery point covers, and the rows of `unsavedKeyRows` that it makes
+   * obsolete.
+   */
   #saved: { readonly position: string; readonly keys: readonly string[] } | undefined;
+  /** Whether the last attempt to write a recovery point failed for a reason other than an outage. */
   #hasGivenUp = false;
+  /** Whether the repository has a recovery point that the database lacks. */
   #isBehind = false;
   #saving: Promise<void> | undefined;
   #pruning: Promise<void> | undefined;
   #hasPruneRequest = true;
+  /** What was published last, and when, by `performance.now`. */
   #published: { readonly facts: object; readonly at: number } | undefined;
 
   /**
    * Starts the backup. MUST be called during the term. `isSaved` returns whether the published position
-   * covers all `sync` tables.
+   * covers all changes to the `sync` tables, whose commits wait for the backup.
    */
   constructor(parts: SharedBackupParts, term: Term, isSaved: () => boolean) {
     this.#parts = parts;

@@ -10,9 +10,9 @@ import type { BackupState } from '../write/backup.ts';
 /** The progress that the leader publishes. */
 export interface Progress {
   readonly path: string;
-  /** Every commit up to this position is in the repository. */
+  /** Every commit up to this position in the database's list of changes is in the repository. */
   readonly position: string;
-  /** Whether calls should stop waiting. */
+  /** Whether the backup is failing, so that calls should stop waiting for it. */
   readonly isDown: boolean;
   /** Whether the repository has a recovery point whose state this database never had. */
   readonly isBehind: boolean;
@@ -24,7 +24,10 @@ export interface Progress {
 export const progressTable = defineTable<Progress>({ name: 'backup-progress', ...ofRunningNodes });
 export const PROGRESS_ROW = 'progress';
 
-/** A request to prune. Any node writes this row without an outcome, and the leader adds the outcome. */
+/**
+ * A request to prune, that is, to remove the earlier recovery points. Any node writes this row without an
+ * outcome, and the leader adds the outcome.
+ */
 export interface PruneRequest {
   readonly allowsIncomplete?: boolean;
   readonly outcome?: { readonly oldest: number } | { readonly problem: string };
@@ -34,12 +37,15 @@ export const pruneTable = progressTable.as<PruneRequest>();
 export const PRUNE_ROW = 'prune';
 
 /**
- * The state of `lockholm backup hand-over`, also on a single server. ../stop/hand-over.ts explains the
- * stages.
+ * The state of `lockholm backup hand-over`, which pauses the server and completes its backup for a successor.
+ * A single server uses this row too. ../stop/hand-over.ts explains the stages.
  */
 export interface HandOverRecord {
   readonly stage: 'draining' | 'failed' | 'closing' | 'done' | 'resuming';
-  /** The times at which draining began and fails, in milliseconds since the epoch. */
+  /**
+   * When the hand-over began, and when it fails if the backup is still incomplete, in milliseconds since the
+   * epoch.
+   */
   readonly began: number;
   readonly deadline: number;
   /** The names of the nodes that have begun to refuse calls. */
@@ -64,5 +70,8 @@ export const unsavedKeyTable = defineTable<{ readonly ids: readonly string[] }>(
   ...ofRunningNodes,
 });
 
-/** Version 0.3.0 left a row here for each segment of its backups. Nothing reads or writes them any more. */
+/**
+ * Version 0.3.0 left a row here for each part of the audit log in its backups. Nothing reads or writes them
+ * any more.
+ */
 export const segmentTable = defineTable<object>({ name: 'journal-segment', ...ofRunningNodes });

@@ -21,9 +21,9 @@ import { SharedBackup } from './shared-backup.ts';
 export class SharedBacklog implements Backlog {
   readonly store: Store;
   keys: ReadonlySet<string> = new Set();
-  /** A node runs no HSMs. */
+  /** Always false, because a node runs no HSMs. */
   readonly hasLocalHsmKeys = false;
-  /** Another node may have committed at any time. */
+  /** Always false, because another node may have committed at any time. */
   readonly isEmpty = false;
   /** Undefined if the node has no repository. */
   #parts: BackupWriterParts | undefined;
@@ -31,7 +31,7 @@ export class SharedBacklog implements Backlog {
   #lists: readonly string[] = [];
 
   constructor(store: Store) {
-    // Another node may have created a key since this one read the change feed.
+    // Reloads the list when a read returns key material, because another node may have just created that key.
     const loadIfKey = async (found: readonly (Row | undefined)[]): Promise<void> => {
       if (found.some((row) => row !== undefined && isKeyRow(row))) await this.#load();
     };

@@ -1,7 +1,7 @@
 /**
  * The continuous backup of a high-availability cluster. Only the leader writes the repository
- * (leader-backup.ts), and it publishes the position up to which commits are backed up. A call on any node
- * waits for that position to reach its own commit.
+ * (leader-backup.ts), and it publishes the position in the change feed (the database's list of changes) up to
+ * which commits are backed up. A call on any node waits for that position to reach its own commit.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
@@ -25,8 +25,9 @@ import type { SharedBackupParts } from './leader-backup.ts';
 import { LeaderBackup, POLL_MS } from './leader-backup.ts';
 import { PROGRESS_ROW, PRUNE_ROW, type Progress, progressTable, pruneTable } from './records.ts';
 
-/** A hung repository delays the start of a node by this much. */
+/** How long a starting node waits for its comparison with the repository, which may hang. */
 const CHECK_MS = 10_000;
+/** The maximum number of entries to read from the change feed at startup. */
 const FEED = 1000;
 /** If no node sends a heartbeat for this long, the database counts as unavailable. */
 const OUTAGE_MS = LEASE_MS / 2;
@@ -37,12 +38,16 @@ const NO_STATE: BackupState = { incomplete: 0 };
  */
 export class SharedBackup implements Backup {
   readonly #parts: SharedBackupParts;
+  /** The changes that have taken effect, but whose callers have stopped waiting for the backup. */
   readonly #late = new LateChanges();
   #progress: Stored<Progress> | undefined;
   /** When the leader last published, by `performance.now`. */
   #lastPublishedAt = 0;
   #lastHeartbeatAt = 0;
-  /** The position of the last commit to a `sync` table that this node has seen. */
+  /**
+   * The position of the last commit to a `sync` table that this node has seen. Commits to those tables wait
+   * for the backup.
+   */
   #lastSync = 0n;
   #started: Promise<void> | undefined;
   #stopLeading: (() => Promise<void>) | undefined;
@@ -140,14 +145,17 @@ export class SharedBackup implements Backup {
   }
 
   /**
-   * See `BackupView.isCompared`. Each new leader compares again, because the database may have lost its
-   * predecessor's last commits.
+   * Returns whether the database has been compared with the repository, and is not behind it. Each new leader
+   * compares again, because the database may have lost its predecessor's last commits.
    */
   async isCompared(): Promise<boolean> {
     return (await this.#writer?.continuous.isCompared()) ?? false;
   }
 
-  /** See `BackupView.mayRemove`. Only the leader removes content. */
+  /**
+   * Returns whether deleted content may be removed, because the backup no longer has to copy it. Only the
+   * leader removes content.
+   */
   async mayRemove(): Promise<boolean> {
     return (await this.#writer?.continuous.mayRemove()) ?? false;
   }
@@ -178,7 +186,8 @@ export class SharedBackup implements Backup {
   async #start(): Promise<void> {
     const { rows, leader } = this.#parts;
     this.#lastPublishedAt = performance.now();
-    // The log's tree is included, because a failover must not lose entries that a checkpoint has signed.
+    // The audit log's Merkle tree is included, because a failover must not lose entries that the server has
+    // signed.
     for (const table of [
       ...this.#parts.source.allTables.filter(({ backup }) => backup === 'sync'),
       treeTable,
@@ -200,7 +209,10 @@ export class SharedBackup implements Backup {
     });
   }
 
-  /** Returns the changes of `sync` tables after the published position. */
+  /**
+   * Returns the changes of `sync` tables after the published position, or `unknown` if they cannot all be
+   * listed.
+   */
   async #unsavedChanges(): Promise<readonly ChangeEntry[] | 'unknown'> {
     const { store, tableNamed } = this.#parts.source;
     const changes = await store

@@ -7,7 +7,10 @@ import type { BackupParts } from '../status.ts';
 
 const path = { type: 'string', min: 1, max: 4096 } as const;
 
-/** Begins an on-demand backup, which is written in the background. DescribeBackup returns its progress. */
+/**
+ * Begins an on-demand backup, which is written in the background. DescribeBackup returns its progress. `lone`
+ * is the writer of on-demand backups.
+ */
 export const createBackup = ({ lone, onDemandBounds }: BackupParts) =>
   operatorOperation({
     name: 'CreateBackup',

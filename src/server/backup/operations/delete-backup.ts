@@ -40,6 +40,7 @@ export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts
         throw validationError(
           `backup ${BackupId} is ${stored.value.status.toLowerCase()}: only a complete one is deleted`,
         );
+      // A restored server counts as a restore drill until it is promoted to production.
       if (suspension.isDrill())
         throw validationError('A restored server deletes no backup until it is promoted.');
       if (
@@ -51,7 +52,8 @@ export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts
           'The server writes to this repository. To erase its past: lockholm backup prune --now',
         );
       if (!Gone) await removeFiles(stored.value);
-      // A provider may keep its copy, so the custody report must still count it.
+      // A storage provider may keep its copy, so the deletion counts only as declared, and the custody report
+      // still lists the backup.
       const how = Gone || stored.value.provider !== undefined ? 'declared' : 'removed';
       const deleted = { time: call.time, how, eventId: call.eventId } as const;
       const value: BackupRecord = { ...stored.value, status: 'Deleted', deleted };

@@ -34,7 +34,10 @@ export const backupShape = structure(
     Failure: text,
     /** Set while the backup is being written. */
     FilesCopied: count,
-    /** When it was deleted, and `removed` or `declared` (lockholm backup delete). */
+    /**
+     * When the backup was deleted. `DeletedHow` is `removed` if Lockholm removed the files, and `declared` if
+     * the operator declared that they are gone.
+     */
     Deleted: text,
     DeletedHow: text,
     DomainKeys: listOf(count),
@@ -66,7 +69,10 @@ export async function requireBackup(rows: Rows, id: string): Promise<Stored<Back
   throw new ServiceError('NotFoundException', `There is no backup ${id}. To see all: lockholm backup list`);
 }
 
-/** Like `shownBackup`, with an on-demand backup's progress, or a repository's incomplete recovery points. */
+/**
+ * Like `shownBackup`, with an on-demand backup's progress, or a repository's incomplete recovery points.
+ * `lone` writes on-demand backups, and `continuous` writes the repository.
+ */
 export function currentBackup(record: BackupRecord, { lone, continuous }: BackupParts): BackupDescription {
   const shown = shownBackup(record, lone.progress(record.id));
   const { id, shortfall } = continuous?.state ?? {};

@@ -3,7 +3,10 @@ import { RowError } from '../../platform/database/rows-contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { BackupParts } from '../status.ts';
 
-/** Returns the result of `lockholm recover`, if it is still waiting for approval. */
+/**
+ * Describes the restore that `lockholm recover` has made after a rollback, if the server is still waiting to
+ * be promoted to production, or to have its accounts resumed.
+ */
 export const describeRecovery = ({ suspension }: Pick<BackupParts, 'suspension'>) =>
   operatorOperation({
     name: 'DescribeRecovery',

@@ -17,6 +17,7 @@ interface Parts extends Pick<WatchedBackup, 'rows'> {
   readonly suspension: Pick<WatchedBackup['suspension'], 'isDrill'>;
 }
 
+/** How long the volume host has to respond before it counts as unreachable. */
 const ANSWER_MS = 5000;
 
 const EFFECTS = [

@@ -2,9 +2,9 @@
  * The operations of `lockholm backup hand-over`, which pauses the server and completes its backup, so that a
  * successor can take over without losing a change (../stop/hand-over.ts).
  *
- * The operations need no approval, because a hand-over has the same effect as switching the server off. No
- * timer runs meanwhile, and afterwards the clock guard delays whatever has become due. Promoting the
- * successor does need approval.
+ * The operations need no multi-party approval, because a hand-over has the same effect as switching the
+ * server off. No scheduled job runs meanwhile. Afterwards the clock guard, which protects against jumps of
+ * the clock, delays the jobs that have become due. Promoting the successor to production does need approval.
  */
 
 import { count, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
@@ -13,10 +13,13 @@ import { operatorOperation } from '../../platform/service/operator/operation.ts'
 import { HAND_OVER_ROW, handOverTable } from '../nodes/records.ts';
 import type { WatchedBackup } from '../problems.ts';
 
-/** The clock guard tolerates a pause of one day, so a failed hand-over need not be reported to it. */
+/**
+ * The longest time limit. The clock guard tolerates a pause of one day, so a failed hand-over need not be
+ * reported to it.
+ */
 const MAX_SECONDS = 86_400;
 
-/** Begins a hand-over, unless there is one already. */
+/** Begins a hand-over, unless one is in progress or complete. */
 export const beginHandOver = ({ handOver, path, suspension, clock }: WatchedBackup) =>
   operatorOperation({
     name: 'BeginHandOver',
@@ -51,7 +54,7 @@ export const describeHandOver = ({ handOver }: WatchedBackup) =>
     input: structure({}),
     output: structure(
       {
-        /** `none`, or a stage of ../stop/hand-over.ts. */
+        /** `none` if there is no hand-over, or else one of the stages in ../stop/hand-over.ts. */
         Stage: text,
         Detail: text,
         Losses: listOf(text),

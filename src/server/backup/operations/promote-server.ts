@@ -21,7 +21,9 @@ import { planResumption, restoreTable } from '../restore/suspension.ts';
 import type { BackupParts } from '../status.ts';
 import { type Backup, POINT_IS_WAITING } from '../write/backup.ts';
 
+/** How long to wait for the first recovery point while HSMs or a leader are still starting. */
 const FIRST_POINT_MS = 120_000;
+/** How long to wait for the first recovery point if the repository has failed. */
 const REPAIR_MS = 3000;
 const RETRY_MS = 250;
 
@@ -123,6 +125,10 @@ async function saveFirstPoint(backup: Backup): Promise<boolean> {
 
 const notRestored = () => validationError('This server was not restored, so there is nothing to promote.');
 
+/**
+ * Rejects unless the configured repository suits the promotion: the old repository for an up-to-date server,
+ * and otherwise an empty repository or none.
+ */
 async function checkRepository(
   { newestPoint }: RestoreRecord,
   isUpToDate: boolean,

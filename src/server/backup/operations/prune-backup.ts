@@ -25,6 +25,7 @@ export const pruneBackup = ({ continuous, suspension }: BackupParts) =>
     async run({ AllowIncomplete }, call) {
       if (continuous === undefined || suspension.isDrill())
         throw validationError('This server writes to no repository.');
+      // The empty commit marks the multi-party approval as used.
       if (call.approved !== undefined) await call.commit({});
       const oldest = await continuous.prune(AllowIncomplete).catch((error: unknown) => {
         const advice = isRefusedWrite(error)

@@ -23,7 +23,7 @@ import { operatorOperation } from '../../platform/service/operator/operation.ts'
 import { getBucket, isBucketName, retrievalRowId, retrievalTable } from '../../services/s3/index.ts';
 import type { BackupParts } from '../status.ts';
 
-/** How long the token is valid. Retrieving a large bucket takes days. */
+/** How long the secret `Token` that authorizes the writes is valid. Retrieving a large bucket takes days. */
 const TOKEN_DAYS = 7;
 
 const input = structure({
@@ -40,7 +40,7 @@ const input = structure({
 export type RetrievalInput = ValueOf<typeof input>;
 
 /**
- * Records a retrieval of objects from the backup, and returns the token that the writes of those objects must
+ * Records a retrieval of objects from the backup, and returns a secret that the writes of those objects must
  * present. The CLI reads and writes the objects itself (docs/internals/decisions/retrieval.md).
  */
 export const retrieveObjects = ({ rows }: Pick<BackupParts, 'rows'>) =>

@@ -13,6 +13,7 @@ import { guardRemovals, type RepositoryAccess, type UnguardedAccess } from './re
 export interface RepositoryPlace {
   /** An absolute path, or the bucket's URL. */
   readonly path: string;
+  /** The bucket's settings, and the key that encrypts the repository. Absent for a folder. */
   readonly bucket?: { readonly settings: BucketSettings; readonly key: BackupKey } | undefined;
 }
 
@@ -25,8 +26,9 @@ export interface RepositoryCalls extends UnguardedAccess {
 }
 
 /**
- * Removes the folder of a repository or a snapshot, in a process of its own. A recursive `rm` in this process
- * would put all its files into the queue of the thread pool at once, and every call would wait behind them.
+ * Removes the folder of a repository or an on-demand backup, in a process of its own. A recursive `rm` in
+ * this process would put all its files into the queue of the thread pool at once, and every call would wait
+ * behind them.
  */
 export async function removeRepository(path: string): Promise<void> {
   const child = repositoryProcess({ path });
@@ -34,8 +36,8 @@ export async function removeRepository(path: string): Promise<void> {
 }
 
 /**
- * The calls before which the leader must confirm that it still leads. `copy` needs none, because it only adds
- * content that never changes.
+ * The calls before which the leader of a high-availability cluster must confirm that it still leads. `copy`
+ * needs no confirmation, because it only adds content that never changes.
  */
 const CONFIRMED: ReadonlySet<keyof UnguardedAccess> = new Set(['publish', 'remove', 'removeEarlierCopies']);
 

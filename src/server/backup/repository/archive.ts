@@ -1,7 +1,8 @@
 /**
- * Reads and writes archives, the file format of recovery points, snapshots and content indexes. An archive is
- * a sequence of records, followed by a summary that has their hash and is authenticated by a MAC
- * (docs/internals/formats/backup-repository.md, "Archives").
+ * Reads and writes archives, the file format of recovery points, snapshots and content indexes (the lists of
+ * files that were copied for a recovery point). An archive is a sequence of records, followed by a summary
+ * that has their hash and is authenticated by a MAC (docs/internals/formats/backup-repository.md,
+ * "Archives").
  */
 
 import { createHash, hash } from 'node:crypto';
@@ -19,13 +20,14 @@ import { newUpload } from './repository.ts';
 const MAC_SIZE = 33;
 /** The MAC, a checksum and the length of the summary. */
 const TAIL_SIZE = MAC_SIZE + 32 + 4;
+/** The size of the two lengths that begin each record: that of its header, and that of its body. */
 export const LENGTHS_SIZE = 8;
 /** Bounds the memory that a hostile record or summary can take. */
 export const MAX_SIZE = 64 * 1024 * 1024;
 const NO_BODY = Buffer.alloc(0);
 
 /**
- * What an engine needs to authenticate an archive. `hash` is the summary's hash. It and `mac` are in
+ * What an engine needs to authenticate an archive. `hash` is the summary's hash. `hash` and `mac` are in
  * hexadecimal.
  */
 export interface ArchiveProof {
@@ -39,8 +41,8 @@ export interface Archive<Summary = unknown> extends ArchiveProof {
 }
 
 /**
- * Returns a proof in the form of a row, so that an engine can authenticate it. No table has this name, so its
- * MAC cannot be reused for a real row.
+ * Returns a proof in the form of a database row, so that an engine can authenticate it. No table has this
+ * name, so its MAC cannot be reused for a real row.
  */
 export const proofRow = (proof: ArchiveProof): Row => ({
   table: 'backup-archive',
@@ -91,7 +93,8 @@ export class ArchiveWriter {
 
   /**
    * Appends the summary, and publishes the archive under its name. Resolves when the archive is durable.
-   * Rejects if the name is taken. Only a recovery point has an outline.
+   * Rejects if the name is taken. Only a recovery point has an `outline`, the part of its summary that is
+   * readable without the seal.
    */
   async publish<Summary extends object>(
     facts: Summary,

@@ -1,6 +1,7 @@
 /**
- * Stores a backup repository in an S3 bucket. Files, and the names of copies, are encrypted first
- * (cipher.ts), so that the provider sees only ciphertext: docs/internals/formats/backup-bucket.md.
+ * Stores a backup repository in an S3 bucket. Files are encrypted first (cipher.ts), and so are the names of
+ * *copies*, the files that hold objects and volume blocks, so that the provider sees only ciphertext:
+ * docs/internals/formats/backup-bucket.md.
  */
 
 import { buffer } from 'node:stream/consumers';
@@ -23,7 +24,10 @@ import { IDENTITY_FILE, identityText } from './identity.ts';
 import { requireRepository, type WritableRepository } from './repository.ts';
 import { isRefusedWrite } from './reserve.ts';
 
-/** A bucket, or a copy of its objects in a folder (off-site-runs.ts). */
+/**
+ * A bucket, or a copy of its objects in a folder (off-site-runs.ts). In this file, a key is the name of an S3
+ * object.
+ */
 export type ObjectStore = Pick<
   BucketClient,
   'url' | 'list' | 'size' | 'get' | 'read' | 'put' | 'remove' | 'checkAccess' | 'keepsVersions'
@@ -31,11 +35,16 @@ export type ObjectStore = Pick<
 
 /** Objects up to this size are fetched with one request. */
 const SMALL_BYTES = 128 * 1024;
-/** A read of `COPY_CHUNK` bytes is followed by more, so it fetches this many chunks. */
+/**
+ * A read of `COPY_CHUNK` bytes is usually followed by the next one, so it fetches this many encrypted chunks.
+ */
 const READ_AHEAD_CHUNKS = 128;
 /** Bounds the memory that a hostile listing can take. */
 const MAX_LISTED = 2_000_000;
-/** An object that occupies reserved space. Content is copied only while the object exists (reserve.ts). */
+/**
+ * An object that reserves space for keys and permissions, and is removed when the bucket is full. Content is
+ * copied only while the object exists (reserve.ts).
+ */
 const RESERVE_KEY = 'probe/reserve';
 const RESERVE_BYTES = 8 * 1024 * 1024;
 /**
@@ -63,7 +72,8 @@ async function listGroups(client: ObjectStore, copies: string): Promise<string[]
 }
 
 /**
- * Returns the generation of the seal that a copy is encrypted for, or NaN if the key is not that of a copy.
+ * Returns the generation of the seal (its number, which each rotation increases) that a copy is encrypted
+ * for, or NaN if the key is not that of a copy.
  */
 export const generationOfCopy = (objectKey: string): number =>
   Number(/^files\/(\d{1,9})\/0[0-9a-f]\/[\w-]+$/.exec(objectKey)?.[1]);
@@ -121,6 +131,7 @@ class StoredFile {
     return window.bytes.subarray(at - window.at, end - window.at);
   }
 
+  /** If the file is an intact recovery point of another seal, returns its unencrypted part (the outline). */
   async outline(): Promise<{ seal: number; text: string } | undefined> {
     const header = await this.#header();
     if (this.#cipher.isOwn(header)) return undefined;
@@ -186,6 +197,7 @@ export function bucketRepository(
   const uploads = new Map<string, ReturnType<typeof beginUpload>>();
   const files = new LruCache<StoredFile>({ bytes: Infinity, sizeOf: () => 0, entries: 4 });
   const copies = `files/${cipher.generation}`;
+  // Whether the first `probe` has checked the bucket's permissions.
   let isChecked = false;
 
   let hasReserve: Promise<boolean> | undefined;

@@ -1,4 +1,8 @@
-/** Encrypts the files and names of a repository for a bucket: docs/internals/formats/backup-bucket.md. */
+/**
+ * Encrypts the files and file names of a backup repository in an S3 bucket. An encrypted object has a header,
+ * the encrypted chunks, an outline (only in a recovery point: a short summary in plaintext) and a hash:
+ * docs/internals/formats/backup-bucket.md.
+ */
 
 import { createHash, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
@@ -71,7 +75,10 @@ export async function matchesHash(objectKey: string, object: AsyncIterable<Buffe
 
 export const generationIn = (header: Buffer): number => header.readUInt32BE(MAGIC.length);
 
-/** Encrypts and decrypts a repository's files and names with the backup key of one seal generation. */
+/**
+ * Encrypts and decrypts a repository's files and names with the backup key of one generation of the seal.
+ * Each rotation of the seal begins a generation.
+ */
 export class RepositoryCipher {
   readonly generation: number;
   readonly #key: KeyObject;
@@ -86,6 +93,7 @@ export class RepositoryCipher {
     this.#ivOf('').copy(this.#start, SALT_AT - IV_SIZE);
   }
 
+  /** Whether an object with this header was encrypted with this cipher's key. */
   isOwn(header: Buffer): boolean {
     return this.#start.equals(header.subarray(0, SALT_AT));
   }

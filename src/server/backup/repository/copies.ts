@@ -1,6 +1,6 @@
 /**
- * Writes and reads copies: the repository files that each contain one whole file of the server, such as a
- * large object or a volume block. Each copy ends with the SHA-256 of its name and content.
+ * Writes and reads copies: the files of a backup repository that each contain one whole file of the server,
+ * such as a large object or a volume block. Each copy ends with the SHA-256 of its name and content.
  */
 
 import { createHash } from 'node:crypto';
@@ -20,7 +20,7 @@ export function ignoreLost(error: NodeJS.ErrnoException): undefined {
   if (!['ENOENT', 'EIO', 'EACCES', 'EISDIR'].includes(error.code ?? '')) throw error;
 }
 
-/** The checksums that a row stores for its content. */
+/** The checksums that a database row stores for its content. */
 export type Checksums = Pick<FileRef, 'gmac' | 'sha256'>;
 
 /** A local file, or the content itself. Pass null to only check whether a copy exists. */
@@ -46,8 +46,9 @@ export function checked(read: ReadChunk, { gmac, sha256 }: Checksums): ReadChunk
 }
 
 /**
- * Copies content, unless the repository has it. Returns false if neither has it. With `replaces`, an existing
- * copy does not count. It is replaced in one step, and only after the source has passed its check.
+ * Copies content to the repository, unless the repository has it. Returns false if neither the repository nor
+ * the source has it. With `replaces`, an existing copy is replaced in one step, and only after the source has
+ * passed its check.
  */
 export async function writeCopy(
   repository: WritableRepository,
@@ -82,7 +83,10 @@ export async function writeCopy(
   }
 }
 
-/** Yields the files that contain a copy: first the one with its own name, then its aliases (removals.ts). */
+/**
+ * Yields the files that contain a copy: first the one with its own name, then its aliases, the names that are
+ * used after an interrupted removal (removals.ts).
+ */
 export async function* storedCopies(repository: Repository, copy: string) {
   async function* names(): AsyncGenerator<string> {
     yield copy;

@@ -16,9 +16,9 @@ export function pathWithin(folder: string, path: string): string {
 }
 
 /**
- * Reports an I/O error as `unavailable`, not `damaged`, because the file may be readable once its disk is
- * back. Callers skip damaged files. If a disk that drops out counted as damage, a restore would lose content,
- * and pruning could remove a snapshot.
+ * Returns a `catch` handler that reports an I/O error as `unavailable`, not `damaged`, because the file may
+ * be readable once its disk is back. Callers skip damaged files. If a disk that drops out counted as damage,
+ * a restore would lose content, and pruning could remove a snapshot.
  */
 const explainReadError =
   (name: string) =>

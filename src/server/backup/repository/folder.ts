@@ -1,4 +1,6 @@
-/** A repository in a folder. Its file system must support hard links, which make `publish` exclusive. */
+/**
+ * A backup repository in a folder. Its file system must support hard links, which make `publish` exclusive.
+ */
 
 import type { Dirent, Stats } from 'node:fs';
 import {
@@ -30,6 +32,7 @@ import { BULK_RESERVES, backupReserveOf } from './reserve.ts';
 /** Uploads are flushed at this interval, so that the final flush is not mistaken for a hung disk. */
 const FLUSH_BYTES = 16 * 1024 * 1024;
 
+/** Content is not copied if the file system has fewer free inodes than this. */
 const RESERVED_FILES = 1000;
 
 function ignoreExisting(error: NodeJS.ErrnoException): false {
@@ -37,14 +40,17 @@ function ignoreExisting(error: NodeJS.ErrnoException): false {
   return false;
 }
 
-/** A symbolic link in place of an upload would redirect the write to any file of the server. */
+/**
+ * The flags for appending. They refuse a symbolic link, which would redirect the write to any file of the
+ * server.
+ */
 const APPEND = constants.O_WRONLY | constants.O_NOFOLLOW;
 
 export function folderRepository(root: string): WritableRepository {
   const pathOf = (name: string): string => pathWithin(root, name);
   const remove = (name: string): Promise<void> => unlink(pathOf(name)).catch(ignoreMissing);
 
-  /** Folders are created on demand, because copying tools drop empty ones. */
+  /** Creates a folder of the repository if it is missing, because copying tools drop empty folders. */
   async function ensureFolder(folder: string): Promise<void> {
     if (folder === '.' || (await stat(pathOf(folder)).catch(ignoreMissing))) return;
     // Fail if the repository is not mounted, instead of writing into the empty mount point.
@@ -60,7 +66,7 @@ export function folderRepository(root: string): WritableRepository {
   const repository: WritableRepository = {
     ...folderReader(root),
     remove,
-    // A folder is not encrypted.
+    // A folder is not encrypted, so nothing in it depends on a particular seal.
     outline: async () => undefined,
     removeEarlierCopies: async () => undefined,
     keepsVersions: async () => false,
@@ -114,8 +120,8 @@ export async function removeFolder(folder: string, progress: () => void): Promis
 }
 
 /**
- * Creates an empty repository in a new or empty folder. It belongs to `owner`, which only root can pass, or
- * else to the folder's owner. Rejects with BackupError `target`.
+ * Creates an empty repository in a new or empty folder. The repository belongs to `owner` (which only root
+ * can pass), or else to the folder's owner. Rejects with BackupError `target`.
  */
 export async function initRepository(
   root: string,

@@ -31,8 +31,8 @@ serveCalls(({ path, bucket }: RepositoryPlace, progress): RepositoryCalls => {
   const copies = new TaskQueue();
   return {
     ...repository,
-    // Two recovery points can name the same file. Queue their copies, so that the second does not rely on a
-    // copy that is not durable yet.
+    // Two recovery points can name the same file. Run the calls for one name in order, so that the second
+    // call does not rely on a copy that is not durable yet.
     copy: (name, source, replaces) =>
       copies.run(() => writeCopy(repository, name, source, progress, replaces), name),
     removeFolder: () => removeFolder(path, progress),

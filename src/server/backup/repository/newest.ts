@@ -10,12 +10,12 @@ import { firstRetained, listNumbered, pointNumberOf, type Repository } from './r
 
 export interface NewestPoint {
   /**
-   * The newest recovery point whose summary can be read, or if there is none, such a snapshot. No MAC is
+   * The newest recovery point whose summary can be read, or else the newest readable snapshot. No MAC is
    * checked.
    */
   readonly head: Archive<RecoveryPoint> | undefined;
   /**
-   * The names of the recovery points after it, newest first. They may contain anything, a revocation
+   * The names of the recovery points after `head`, newest first. They may contain anything, a revocation
    * included.
    */
   readonly damaged: readonly string[];

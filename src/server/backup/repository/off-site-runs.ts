@@ -25,8 +25,9 @@ export const isOffSiteRun = (folder: string): boolean => existsSync(join(folder,
 
 /**
  * Returns the time of the oldest state in a run, in milliseconds since the epoch, or undefined if its first
- * recovery point is missing or damaged. That may precede the first point that verifies: the server may have
- * pruned during the pull, the first points may need an earlier seal, and a locked HSM keeps its old image.
+ * recovery point is missing or damaged. The time may precede the first point that verifies: the server may
+ * have pruned during the pull, the first points may need an earlier seal, and the backup of a locked HSM
+ * cluster is not renewed.
  */
 export async function oldestTimeIn(repository: Repository): Promise<number | undefined> {
   const [name] = (await listNumbered(repository, 'points')).toSorted();
@@ -43,9 +44,10 @@ export async function oldestTimeIn(repository: Repository): Promise<number | und
 /** Returns the objects in a folder that is a copy of a bucket, or undefined for any other folder. */
 export async function openCopyOfBucket(folder: string): Promise<ObjectStore | undefined> {
   const repository = folderRepository(folder);
-  // The reader of a plain repository reports a folder that cannot be listed.
+  // Ignore a folder that cannot be listed. It is then opened as an ordinary repository, which reports the
+  // error.
   const points = await listNumbered(repository, 'points').catch(() => []);
-  // One damaged recovery point must not hide the format.
+  // Try the last three recovery points, so that a damaged one does not hide the format.
   for (const name of points.slice(-3)) {
     if (!(await repository.size(name).catch(ignoreDamage))) continue;
     const start = await repository.read(name, 0, MAGIC.length).catch(ignoreMissing);

@@ -11,7 +11,9 @@ import type { RotationProofs } from '../../rotation/rotation-record.ts';
 import type { StaleCluster, StoredImage } from '../../services/cloudhsm/index.ts';
 import { BackupError } from '../errors.ts';
 
-/** The part of the journal that a recovery point has. */
+/**
+ * The entries of the audit log that a recovery point covers: from index `first` up to, but excluding, `size`.
+ */
 interface JournalExtent {
   readonly first: number;
   readonly size: number;
@@ -51,10 +53,13 @@ export interface RecoveryPoint {
   readonly previous: string;
   /** If false, the recovery point has no records and needs its snapshot. */
   readonly hasChanges: boolean;
-  /** Whether `backup create` wrote it. */
+  /** Whether this is an on-demand backup, which `lockholm backup create` wrote. */
   readonly isLone: boolean;
+  /** The id of the repository. */
   readonly repository: string;
+  /** The version of Lockholm that wrote the recovery point. */
   readonly lockholm: string;
+  /** The name of the node that began the audit log. */
   readonly node: string;
   /** The name of the node that wrote it. It is absent before schema 11. */
   readonly writer?: string;
@@ -62,10 +67,13 @@ export interface RecoveryPoint {
   readonly folder?: string;
   /** The id of the server's last restore; empty if there was none. */
   readonly timeline: string;
+  /** The version of the database schema. */
   readonly schema: number;
+  /** The position in the database's list of changes up to which commits are included. */
   readonly position: string;
   /**
-   * The generation of the seal that can decrypt the recovery point. It is absent before the first rotation.
+   * The generation of the seal that can decrypt the recovery point. Each rotation of the seal begins a
+   * generation. The field is absent before the first rotation.
    */
   readonly seal?: number;
   /**
@@ -73,22 +81,29 @@ export interface RecoveryPoint {
    * a server detect that it was replaced.
    */
   readonly rotations?: RotationProofs;
+  /** The ids of the domain keys, which encrypt all stored key material. */
   readonly domainKeys: readonly number[];
   readonly journal: JournalExtent;
-  /** In a snapshot, the paths of the files with the journal, which are stored as copies. */
+  /**
+   * In a snapshot, the paths of the files with the audit log, which are stored separately in the repository.
+   */
   readonly segments: readonly string[];
+  /** The backups (images) of the HSM clusters. */
   readonly clusters: readonly StoredImage[];
   /** The HSM clusters whose latest changes may be missing. */
   readonly staleClusters: readonly StaleCluster[];
-  /** The name of the content index; null if no row names a file. */
+  /**
+   * The name of the content index, which lists the objects and files that were copied. It is null if no row
+   * names a file.
+   */
   readonly content: string | null;
   /** The recovery points and snapshots whose content was still being copied. */
   readonly pending: readonly string[];
   /** Set if content was skipped for lack of space since the last complete snapshot. */
   readonly shortfall?: SkippedContent;
   /**
-   * Set on the last recovery point of a hand-over, if it lacks nothing. The server must write another point
-   * before it serves again.
+   * Set on the last recovery point of a hand-over to a successor, if it lacks nothing. The server must write
+   * another point before it serves again.
    */
   readonly isFinal?: true;
   /**
@@ -192,7 +207,10 @@ export interface ContentSummary {
   readonly lost: number;
   /** The rows that name the first few of them. */
   readonly lostRows?: readonly string[];
-  /** Set if content was skipped, because it did not fit outside the reserve. */
+  /**
+   * Set if content was skipped, because it did not fit outside the space that is reserved for keys and
+   * permissions.
+   */
   readonly skipped?: BytesByAccount;
 }
 

@@ -6,10 +6,10 @@
  *
  * **A name that a writer may have decided to remove is never needed again.**
  *
- * Most names are unique, and so meet the rule anyway. The name of a copy is not: the same block can be
- * written again. So a writer first stores a list of the copies that it is about to remove, and deletes the
- * list afterwards. A later writer that finds such a list retires those names permanently, and uses aliases
- * instead.
+ * Most names are unique, and so meet the rule anyway. The name of a *copy* (a file with one object or volume
+ * block) is not unique: the same block can be written again. So a writer first stores a list of the copies
+ * that it is about to remove, and deletes the list afterwards. A later writer that finds such a list retires
+ * those names permanently, and uses aliases instead.
  */
 
 import { hash } from 'node:crypto';
@@ -33,12 +33,15 @@ import { isRefusedWrite } from './reserve.ts';
 
 /** The calls that the repository's child process offers, without the protection of `guardRemovals`. */
 export interface UnguardedAccess extends WritableRepository {
-  /** See `writeCopy`. */
+  /** Copies content to the repository, unless it is there. Returns false if the source lacks it too. */
   copy(name: string, source: CopySource, replaces?: boolean): Promise<boolean>;
 }
 
 export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
-  /** See `writeCopy`. If an unfinished removal has listed the name, it uses an alias instead. */
+  /**
+   * Copies content to the repository, unless it is there. Returns false if the source lacks it too. If an
+   * unfinished removal has listed the name, the copy gets an alias instead.
+   */
   copy(name: string, source: CopySource | ReadChunk): Promise<boolean>;
   /**
    * Like `copy`, but replaces a damaged copy. The damaged copy stays unless the source matches its checksum.
@@ -49,13 +52,14 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
   /** Removes a file whose name is never used again: an upload, an archive or the copy of an object. */
   removeUnique(name: string): Promise<void>;
   /**
-   * Removes earlier end markers. Recovery point `number` MUST exist, so that later writers use higher
-   * numbers.
+   * Removes the earlier end markers, the empty files that record the newest number. Recovery point `number`
+   * MUST exist, so that later writers use higher numbers.
    */
   removeEndsBefore(number: number): Promise<void>;
   /**
-   * Removes earlier recovery points. Unless the repository refuses the write, the start marker of `kept` MUST
-   * be written first, so that readers already ignore those points. `afterEach` runs after each removal.
+   * Removes earlier recovery points. Unless the repository refuses the write, the start marker of `kept` (an
+   * empty file that names the oldest retained point) MUST be written first, so that readers already ignore
+   * those points. `afterEach` runs after each removal.
    */
   removePointsBefore(kept: RecoveryPoint, afterEach?: () => Promise<void>): Promise<void>;
   /** Removes copies. Their names can be needed again, so they are first listed for later writers. */
@@ -68,8 +72,8 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
 
 interface RemovalChecks {
   /**
-   * MUST reject if another writer has added a recovery point. Confirming the leader's term is not enough,
-   * because a promoted server has another database.
+   * MUST reject if another writer has added a recovery point. Confirming that this node still leads is not
+   * enough, because a promoted server has another database.
    */
   readonly requireSoleWriter: () => Promise<void>;
   readonly isNeeded?: (name: string) => boolean;
@@ -90,10 +94,12 @@ export const fingerprintOf = (data: string | Buffer): number =>
 
 /**
  * Wraps the access, so that it removes files only by the rule above. In a high-availability cluster,
- * `access.remove` MUST confirm the term. That ensures that a list was stored before any successor began.
+ * `access.remove` MUST confirm that this node still leads. That ensures that a list was stored before any
+ * successor began.
  */
 export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
   const { remove, ...rest } = access;
+  // The cached lists of retired names. `reload` drops the cache and rethrows.
   let loading: ReturnType<typeof loadRetired> | undefined;
   const reload = (error: unknown): never => {
     loading = undefined;
@@ -193,7 +199,7 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
 
 /**
  * Moves the lists of unfinished removals to `retired/`, where their writers will not delete them. Returns the
- * ids and the fingerprints of all retired lists.
+ * ids and the fingerprints (hashed names) of all retired lists.
  */
 async function loadRetired(access: UnguardedAccess) {
   const known = await listIds(access, RETIRED);

@@ -1,6 +1,7 @@
 /**
  * Defines the storage interface of a backup repository, which folder.ts and bucket.ts implement, and the
- * names of the repository's files (docs/internals/formats/backup-repository.md).
+ * names of the repository's files. A *copy* is a file that holds one whole file of the server, such as a
+ * large object (docs/internals/formats/backup-repository.md).
  */
 
 import { hash } from 'node:crypto';
@@ -10,20 +11,20 @@ import { damagedFile, missingFile } from '../errors.ts';
 import { IDENTITY_FILE, identityText, noRepository } from './identity.ts';
 import type { RecoveryPoint } from './recovery-point.ts';
 
-/** A store of files that never change. It MUST NOT recreate a repository that is missing. */
+/** Storage for files that never change. An implementation MUST NOT recreate a repository that is missing. */
 export interface Repository {
   /**
-   * Returns the full names of a folder's files, in order. A store may put a copy in any folder that `files`
-   * lists.
+   * Returns the full names of a folder's files, in order. An implementation may list a copy under any
+   * subfolder of `files`.
    */
   list(folder: string): Promise<readonly string[]>;
   /** Returns the size in bytes, or undefined if there is no such file. */
   size(name: string): Promise<number | undefined>;
-  /** Returns fewer bytes only at the end of the file. */
+  /** Reads `size` bytes at the offset `at`. Returns fewer bytes only at the end of the file. */
   read(name: string, at: number, size: number): Promise<Buffer>;
   /**
-   * If a recovery point is encrypted for another seal, returns that seal's generation and the outline given
-   * to `publish`.
+   * If a recovery point is encrypted for another seal, returns that seal's generation and the outline (the
+   * unencrypted summary) that was passed to `publish`.
    */
   outline(name: string): Promise<{ readonly seal: number; readonly text: string } | undefined>;
   /** Appends to an upload, which has `at` bytes so far. */
@@ -43,7 +44,7 @@ export interface WritableRepository extends Repository {
   probe(): Promise<void>;
   /**
    * Returns the bytes that content may take (reserve.ts). It is very large if no limit is known, and negative
-   * if a part of the reserve is in use.
+   * if a part of the space that is reserved for keys and permissions is in use.
    */
   spaceForContent(isBulk?: boolean): Promise<number>;
   /** Whether the store is known to keep removed files as earlier versions. */
@@ -72,9 +73,14 @@ export const newUpload = (name: string, replaces = false): Upload => ({
   name,
   replaces,
 });
+/** Returns the name of the empty file that marks the newest recovery point, so that its loss is detected. */
 export const endName = (number: number): string => `end/${digits(number)}`;
 export const pointName = (number: number): string => `points/${digits(number)}`;
+/**
+ * Returns the name of the empty file that marks that pruning has removed content of earlier recovery points.
+ */
 export const thinnedName = (number: number): string => `thinned/${digits(number)}`;
+/** Returns the name of the empty file that marks the oldest retained recovery point. */
 export const startName = (number: number): string => `start/${digits(number)}`;
 
 /**
@@ -87,7 +93,9 @@ export const numberedName = (folder: string, number: number, id: string): string
 export const snapshotName = ({ number, id }: Pick<RecoveryPoint, 'number' | 'id'>): string =>
   numberedName('snapshots', number, id);
 
-/** Returns the name of the archive with the ranges that belong to a content index. */
+/**
+ * Returns the name of the archive with the ranges (the bytes of small objects) that a content index lists.
+ */
 export const rangesName = (index: string): string => index.replace('content/', 'ranges/');
 
 /** Returns the number of the recovery point that a file belongs to. */
@@ -106,7 +114,7 @@ const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 export const listIds = async (repository: Listing, folder: string): Promise<readonly string[]> =>
   (await repository.list(folder)).map((name) => basename(name)).filter((id) => UUID.test(id));
 
-/** The folder with the lists of removals that may still take effect. */
+/** The folder with the lists of removals that a former writer may still carry out (removals.ts). */
 export const RETIRED = 'retired';
 
 /** Returns the name under which a copy is stored if its own name is in a retired list. */

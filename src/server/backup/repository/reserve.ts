@@ -34,7 +34,7 @@ export const putMarker = (repository: Repository, name: string): Promise<boolean
     (error: unknown) => (isRefusedWrite(error) ? false : Promise.reject(error)),
   );
 
-/** Admits writes of content only while they fit outside the repository's reserve. */
+/** Allows writes of content only while they fit outside the repository's reserve. */
 export class Reserve {
   readonly #repository: Pick<WritableRepository, 'spaceForContent'>;
   /** The bytes of the copies in progress, which a measurement may not include yet. */
@@ -51,7 +51,10 @@ export class Reserve {
     return Math.max(0, (await this.#measure()) - this.#claimed);
   }
 
-  /** Returns the bytes to free before `bytes` fit. They include what the reserve itself lacks. */
+  /**
+   * Returns how many bytes must be freed before `bytes` fit, including any part of the reserve that is in
+   * use.
+   */
   async missingFor(bytes: number): Promise<number> {
     return bytes + this.#claimed - (await this.#measure());
   }

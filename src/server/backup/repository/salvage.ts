@@ -1,5 +1,6 @@
 /**
- * Finds the records of an archive that may be damaged.
+ * Finds the records of a backup archive (a recovery point, a snapshot or a file with content) that may be
+ * damaged.
  *
  * An archive has one hash, so `readRecords` refuses all of it for one wrong bit. And each record's sizes lead
  * to the next, so a wrong size hides the rest. This file instead searches for the start of each record
@@ -15,10 +16,13 @@ import type { Repository } from './repository.ts';
 
 type HeaderOf<Kind> = Extract<RecordHeader, { 0: Kind }>;
 
-/** The size of an encrypted chunk, as in cipher.ts, which the API process must not load. */
+/**
+ * The size of an encrypted chunk. It repeats the constant in cipher.ts, because the API process must not load
+ * that file.
+ */
 const CHUNK_SIZE = 64 * 1024;
 
-/** The types of the members that follow the kind. */
+/** For each kind of record, the types of the header's elements after the kind. */
 const MEMBERS = {
   row: ['string', 'string', 'number', 'string'],
   range: ['string', 'number'],

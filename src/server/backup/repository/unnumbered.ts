@@ -27,7 +27,10 @@ export async function writeUnnumbered(
   if (block.length > 0) await archive.add(['unnumbered'], encodeBlock(block));
 }
 
-/** Returns the unnumbered events of a record of any kind. Throws BackupError `damaged`. */
+/**
+ * Returns the unnumbered events in an archive's record, or none if the record is of another kind. Throws
+ * BackupError `damaged`.
+ */
 export function unnumberedIn(head: RecordHeader, body: Buffer): readonly EncodedEvent[] {
   if (head[0] !== 'unnumbered') return [];
   try {

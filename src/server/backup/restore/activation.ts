@@ -3,9 +3,9 @@
  * volume hosts, run background work and remove content.
  *
  * Normally that happens as soon as the services have started. There are two exceptions. A restored server
- * must not disturb the production server until it is promoted. And a server whose rows contradict its audit
- * log stays in recovery mode until its next start. So services do not start such work themselves. They
- * register it with `Activation`.
+ * must not disturb the production server until the operator promotes it to replace that server. And a server
+ * whose database rows contradict its audit log stays in recovery mode until its next start. So services do
+ * not start such work themselves. They register it with `Activation`.
  */
 
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
@@ -20,6 +20,7 @@ import { restoreTable, type Suspension } from './suspension.ts';
 interface ActivationParts extends Pick<StartContext, 'log' | 'closing'> {
   readonly rows: ApiProcessRows;
   readonly leader: Leader;
+  /** The check of the database against the audit log. Its mode is `held` in recovery mode. */
   readonly freshRows: Pick<FreshRows, 'mode'>;
   readonly suspension: Suspension;
 }
@@ -48,19 +49,19 @@ export class Activation {
     return this.#isActive;
   }
 
-  /** See `BackupView.mayRemove`. */
+  /** Returns whether deleted content may be removed, because no backup still has to copy it. */
   readonly mayRemove = async (): Promise<boolean> => (await this.#backup.promise)?.mayRemove() ?? false;
 
-  /** See `BackupView.isCompared`. */
+  /** Returns whether the server has been compared with its backup repository, and is not behind it. */
   readonly isCompared = async (): Promise<boolean> => (await this.#backup.promise)?.isCompared() ?? false;
 
-  /** See `SharedPlatform.onReady`. */
+  /** Runs `work` on activation, or at once if the API process is active. */
   readonly onReady = (work: () => void): void => {
     if (this.#isActive) work();
     else this.#work.push(work);
   };
 
-  /** See `SharedPlatform.whileLeading`. */
+  /** After activation, runs `work` whenever this node is the leader. */
   readonly whileLeading = (work: LeaderWork): void => {
     let stop: (() => Promise<void>) | undefined;
     this.#parts.closing.defer(() => stop?.());

@@ -18,7 +18,7 @@ import { readRestoredLog } from './restored-log.ts';
 import { TargetFiles } from './target-files.ts';
 import { TargetLog } from './target-log.ts';
 
-/** Writes the journal, and passes the rows to `put`. */
+/** Writes the audit log to `files`, and passes the database rows to `put`. */
 export async function applyPlan(
   repository: Repository,
   { snapshot, changes, target }: RestorePlan,
@@ -43,8 +43,8 @@ export async function applyPlan(
 }
 
 /**
- * Writes a list of the calls that a rollback undoes, if the repository has all of them. Returns the archives
- * that the list came from, so that the first start can authenticate them.
+ * Writes a list of the calls that a restore to `target` undoes, if the repository has all of them. Returns
+ * the archives that the list came from, so that the first start can authenticate them.
  */
 export async function saveLaterCalls(
   repository: Repository,
@@ -63,7 +63,8 @@ export async function saveLaterCalls(
   if (plan.target.summary.seal !== point.seal) return [];
   using files = new TargetFiles(join(data, 'later'));
   const { lostBefore } = await applyPlan(repository, plan, files, () => undefined);
-  // A list that lacks a revocation would be worse than none.
+  // Write the list only if no later entry is lost, because a list that lacks a revocation would be worse than
+  // none.
   const isWhole = lostBefore <= point.journal.size;
   async function* lines(): AsyncGenerator<string> {
     for await (const event of readRestoredLog(journalPath(files.folder), point.journal.size)) {

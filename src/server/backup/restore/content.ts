@@ -1,6 +1,7 @@
 /**
- * Restores the content (objects and other files) that the restored rows refer to. Other content in the
- * repository is skipped.
+ * Restores the content (objects and other files) that the restored database rows refer to. Other content in
+ * the repository is skipped. Small objects are stored as *ranges* of shared files. A *list* is content that
+ * names further content, such as the parts of a multipart upload.
  */
 
 import { storePath } from '../../../base/files/data-files.ts';
@@ -102,6 +103,7 @@ export async function restoreContent(
     const key = `range ${head[1]} ${head[2]}`;
     const ref = wanted.take(key);
     if (ref === undefined || ref.range === 'whole') continue;
+    // For content that belongs in a bucket, the generation is its id there.
     const generation = generationOf(ref);
     // A longer range would overwrite its neighbours. The checksum of a part is in its encrypted list, so only
     // the restored server can check that.
@@ -121,8 +123,9 @@ export async function restoreContent(
 }
 
 /**
- * Whether a list of parts is safe to use. Content indexes are never authenticated during a restore. So a list
- * may only name files in its own folder, or a forged one could overwrite the journal.
+ * Whether a list of parts is safe to use. Content indexes, from which the lists come, are never authenticated
+ * during a restore. So a list may only name files in its own folder, or a forged list could overwrite the
+ * audit log.
  */
 const isListOf = (list: FileRef, files: readonly Partial<FileRef>[]): boolean =>
   Array.isArray(files) &&

@@ -1,6 +1,6 @@
 /**
- * Completes a restore when the restored server first starts. It suspends the accounts and updates the rows in
- * one commit, before any request is served.
+ * Completes a restore when the restored server first starts. It suspends the accounts and updates the
+ * database in one commit, before any request is served.
  */
 
 import { rm } from 'node:fs/promises';
@@ -39,7 +39,7 @@ export interface FinishParts extends EventParts {
   readonly domainKeys: readonly number[];
 }
 
-/** Returns the id of the record that stands for backups made after the restored time. */
+/** Returns the id of the placeholder record for any backups that were made after the restored time. */
 export const unknownBackupsId = (restore: string): string => `unknown-${restore}`;
 
 /** Suspends all accounts, recreates the HSMs, and records the restore in the log of each account. */
@@ -50,6 +50,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
   if (before?.value.id !== pendingRestore.id) {
     const { id, time, newestPoint } = pendingRestore;
     const started = clock.now();
+    // The access keys that seem to have been created after the restore, because a clock was wrong.
     const postdatedKeys: string[] = [];
     // A damaged key may be repaired later, and must not then count as created after the restore.
     for await (const key of scanAllPastDamage(rows, accessKeyTable, ''))
@@ -58,6 +59,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
     // An account that an earlier rollback suspended keeps that suspension, so that `promote` does not resume
     // it.
     const suspenderOf = (account: string): string => before?.value.unmarkedAccounts?.[account] ?? id;
+    // The accounts whose rows are damaged, and so cannot be marked as suspended.
     const unmarked = accounts.filter(isDamaged).map((row) => [row.id, suspenderOf(row.id)] as const);
     const clusters = await parts.clusters.restore(pendingRestore.clusters, isInPlace(pendingRestore));
     const change = joinChanges(
@@ -91,7 +93,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
       hsmClustersLost: clusters.lost,
       ...(pendingRestore.isStolen && { stolen: true }),
     });
-    // Damage can hit the id of a row too.
+    // Skip an account id that does not parse, because damage can hit the id of a row too.
     const copies = accounts
       .flatMap((row) => parseAccountId(row.id) ?? [])
       .map((account) => encodeServerEvent(parts, 'AccountRestored', facts, [rootArn(account)], account));
@@ -127,9 +129,9 @@ export async function endRestore({ id }: PendingRestore, data: string, database?
 }
 
 /**
- * Withdraws the announcements of new key recipients that are still pending. An account may have objected to
- * one after the restored time, and that objection is lost. Rejects for a damaged row, whose repair would
- * bring the announcement back.
+ * Withdraws the pending announcements of a new recipient, the public key to which an account's root access
+ * keys are encrypted. An account may have objected to an announcement after the restored time, and that
+ * objection is lost. Rejects for a damaged row, whose repair would bring the announcement back.
  */
 async function* withdrawAnnouncements(rows: Rows, time: number): AsyncGenerator<RowsChange> {
   const trusted = await trustedTimeOfPoint(rows, time);

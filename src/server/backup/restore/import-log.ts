@@ -2,9 +2,9 @@
  * Imports the audit log files that a restore has left in the data folder. This runs when the server starts,
  * because it needs the seal: docs/internals/formats/backup-repository.md, "Restored folder".
  *
- * Every entry keeps its index and its bytes, so the Merkle tree and all checkpoints stay valid. The journal's
- * head records the progress, so the next start continues after a kill. The files are deleted only when the
- * import is complete.
+ * Every entry keeps its index and its bytes, so the Merkle tree and all checkpoints stay valid. The head of
+ * the audit log (the record of its latest state) records the progress, so the next start continues after a
+ * kill. The files are deleted only when the import is complete.
  */
 
 import { rm } from 'node:fs/promises';
@@ -25,7 +25,7 @@ import {
   readRestoredLog,
 } from './restored-log.ts';
 
-/** A Merkle tree, and the index of its first leaf that is not blank. */
+/** A Merkle tree, and the index of its first leaf that is the hash of a real entry. */
 export interface Leaves {
   readonly tree: TileTree;
   readonly first: number;
@@ -43,6 +43,7 @@ export interface JournalImport extends LogParts {
 }
 
 const RESTORED_FILES = [RESTORED_FRAMES, RESTORED_LOG];
+/** The maximum number of lost entries whose indexes are logged. */
 const NAMED_LOSSES = 10;
 const PROGRESS_EVERY = 100_000;
 
@@ -82,7 +83,8 @@ async function importFiles(parts: JournalImport): Promise<void> {
         const segment = segments.findLastIndex((start) => start <= entry.index) + 1;
         log.info('the audit log is being imported', { entries: done, segment, segments: segments.length });
       }
-      // The files have no MACs, so without this a forged entry would get one.
+      // Compare each entry with the tree. The files have no MACs, so a forged entry would otherwise be
+      // imported and authenticated.
       const isReplaced =
         leaves !== undefined && (await checkLeaf(leaves, entry, segments.at(-1) ?? first, folder));
       if ((isReplaced || entry.body.length === 0) && count++ < NAMED_LOSSES) lost.push(entry.index);
@@ -96,7 +98,8 @@ async function importFiles(parts: JournalImport): Promise<void> {
 
 /**
  * Compares an entry with its leaf, if the tree has one. Returns true for the placeholder of a lost entry,
- * which is allowed before the index `lastSegment`. Otherwise a difference is JournalError `corrupt`.
+ * which is allowed before `lastSegment`, the first index of the log's newest segment. Otherwise a difference
+ * is JournalError `corrupt`.
  */
 async function checkLeaf(
   { tree, first }: Leaves,

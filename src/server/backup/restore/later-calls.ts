@@ -1,4 +1,7 @@
-/** Describes the calls that a rollback undoes, so that the operator can repeat the revocations among them. */
+/**
+ * Describes the calls that a rollback (a restore to an earlier time) undoes, so that the operator can repeat
+ * the revocations among them.
+ */
 
 import { OPERATOR_ACCOUNT } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
@@ -37,7 +40,8 @@ export function toLaterCall(event: Pick<EncodedEvent, 'envelope' | 'body'>): Lat
   if (readOnly || errorCode !== undefined) return undefined;
   const body = parseBody(event);
   if (account === OPERATOR_ACCOUNT && body?.userIdentity.type === 'AWSService') return undefined;
-  // The envelope names only KMS keys. Users, roles and buckets are in the body.
+  // The envelope (the part of an event without personal data) names only KMS keys. Users, roles and buckets
+  // are in the body.
   return {
     account,
     time,

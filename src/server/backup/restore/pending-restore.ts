@@ -24,27 +24,36 @@ export interface PendingRestore {
    * later states.
    */
   readonly newestPoint: string | null;
-  /** Set by `lockholm recover`, which also promotes the server. */
+  /** Set by `lockholm recover`, which also promotes the server to production. */
   readonly isRecovery?: true;
   /** Set for an off-site copy, which is usually restored after a compromise. It is used only in messages. */
   readonly isCopy?: true;
   /** Set by `init --restore --stolen`. The first start then records the theft, and creates a new local CA. */
   readonly isStolen?: true;
-  /** See `RecoveryPoint.seal`. */
+  /** The generation of the seal that can decrypt the data. It is absent if the seal was never rotated. */
   readonly seal?: number;
   /**
-   * Where the rows are. `filled` and `in-place` mean PostgreSQL. `kept` means that a single server keeps its
-   * own data.
+   * Where the database is. `filled` is a PostgreSQL database that the restore has filled, and `in-place` one
+   * that keeps its rows. `kept` means that a single server keeps its own data. It is absent for a restore
+   * into a new SQLite database.
    */
   readonly store?: 'filled' | 'in-place' | 'kept';
-  /** Set if the restore has filled the folder of a new volume host: its id, and the ids of its images. */
+  /**
+   * Set if the restore has filled the folder of a new volume host: its id, and the ids of the volumes and
+   * snapshots on it.
+   */
   readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };
   /**
-   * The people who may request the promotion, if the server has custodians. They are used only in messages.
+   * The people who may request the promotion to production, if the server requires multi-party approval. They
+   * are used only in messages.
    */
   readonly custodians?: readonly string[];
+  /** The backups of the HSM clusters, from which the first start recreates the HSMs. */
   readonly clusters: readonly ClusterImage[];
-  /** What the first start authenticates, as rows with content and MAC in hexadecimal. */
+  /**
+   * The hashes of the restored archives, in the form of database rows, which the first start authenticates.
+   * Content and MAC are in hexadecimal.
+   */
   readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];
 }
 
@@ -83,7 +92,8 @@ export async function readPendingRestore(data: string): Promise<PendingRestore |
 }
 
 /**
- * Checks the MACs of what was restored. The domain state must be loaded. Rejects with BackupError `damaged`.
+ * Checks the MACs of what was restored. The engines must have loaded their keys. Rejects with BackupError
+ * `damaged`.
  */
 export async function verifyRestored(
   { proofs, path }: PendingRestore,

@@ -5,10 +5,11 @@
  * A server must never start on half a restore, so the work is done in a temporary folder, which is renamed at
  * the end. The steps are:
  *
- * 1. Choose the point, and the snapshot and points that lead to it (plan.ts).
- * 2. Apply those in order, which gives the rows and the journal.
- * 3. Copy the objects, volumes and HSM images that belong to that point.
- * 4. Write the pending restore (pending-restore.ts).
+ * 1. Choose the recovery point, and the snapshot and earlier points that lead to it (plan.ts).
+ * 2. Apply those in order, which gives the database rows and the audit log.
+ * 3. Copy the objects, volumes and HSM backups that belong to that point.
+ * 4. Write the *pending restore*, a file that tells the first start to complete the restore
+ *    (pending-restore.ts).
  *
  * Only the snapshot and the points after it must be intact. Other damage is reported as a loss.
  *
@@ -67,7 +68,7 @@ import { TargetVolumes } from './target-volumes.ts';
 
 /**
  * The part of a recovery point that `lockholm backup retrieve` needs. The result has no volumes and no HSMs,
- * so it can never be promoted.
+ * so it can never become a production server.
  */
 interface Selection {
   /** Only the content of these tables is restored. */
@@ -80,7 +81,7 @@ interface Selection {
 
 export interface RestoreOptions {
   readonly backup: string;
-  /** Default: the folder `backup`. */
+  /** The repository to read. The default is the folder at the path `backup`. */
   readonly repository?: Repository | undefined;
   /** The data folder to create. It must be empty or not exist. */
   readonly data: string;
@@ -104,13 +105,13 @@ export interface RestoreOptions {
   /** With `database`, an empty folder for a new volume host. Otherwise nodes keep the host that they had. */
   readonly volumeData?: string | undefined;
   /**
-   * The data folder of a single server whose objects stay in their bucket. Its claim on the bucket is carried
-   * over.
+   * The data folder of a single server whose objects stay in their bucket. Its claim (the record that it owns
+   * the bucket's prefix) is carried over.
    */
   readonly keepsBucketOf?: string | undefined;
-  /** See `PendingRestore.isRecovery`. */
+  /** Set by `lockholm recover`, which also promotes the restored server to production. */
   readonly isRecovery?: true;
-  /** See `PendingRestore.isStolen`. */
+  /** Makes the first start record that the original server was stolen, and create a new local CA. */
   readonly isStolen?: boolean;
   /** Waits for the content that a running server is still copying, instead of reporting it as missing. */
   readonly waitsForContent?: true;
@@ -125,9 +126,12 @@ export interface RestoreOptions {
 export interface RestoreResult {
   readonly pendingRestore: PendingRestore;
   readonly losses: readonly string[];
-  /** The losses that are not due to damage: the server had not backed up these clusters and disks yet. */
+  /** The losses that are not due to damage: the server had not backed up these HSM clusters and disks yet. */
   readonly unsaved?: { readonly clusters: number; readonly disks: RestoredVolumes['uncaptured'] };
-  /** See `RecoveryPoint.isFinal`. It is false if the repository has a later recovery point. */
+  /**
+   * Whether the restored recovery point is the last one of a hand-over, and so lacks nothing. It is false if
+   * the repository has a later recovery point.
+   */
   readonly isFinal?: boolean;
   readonly volumeTimes?: RestoredVolumes['volumeTimes'];
   /** Whether the rows have volumes or snapshots whose content was left on their host. */
@@ -136,6 +140,7 @@ export interface RestoreResult {
   readonly lastComplete?: number | undefined;
 }
 
+/** The maximum number of losses of one kind that are listed by name. */
 const MAX_NAMED = 1000;
 const UNKNOWN_LOSSES =
   'the list of what the interrupted restore lacked: lockholm admin scrub names such objects';
@@ -266,7 +271,8 @@ async function restoreRecoveryPoint(
   await options.checkSeal?.(readSealedPoint(files.folder, point));
   await selection?.check(files.folder);
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
-  // Captures are left out, because `restoreVolumes` reads their manifests itself.
+  // The table of captures (the backed-up states of volumes) is left out, because `restoreVolumes` reads their
+  // files itself.
   await findWanted(
     wanted,
     files.folder,
@@ -277,6 +283,7 @@ async function restoreRecoveryPoint(
       hasBucket: bucket !== undefined,
       hasVolumeFolder: host !== undefined,
     });
+  // The objects that stay in their bucket need not be restored.
   if (keepsBucketOf !== undefined)
     for (const [key, ref] of wanted.entries('')) if (generationOf(ref)) wanted.take(key);
   if (options.waitsForContent) await waitForContent(repository, point);
@@ -295,7 +302,8 @@ async function restoreRecoveryPoint(
       ? undefined
       : await restoreVolumes(repository, files.folder, (host ?? files).folder, isLast);
   const clusters: ClusterImage[] = [];
-  // The HSMs on other machines outlast the server, and their images stay in the repository.
+  // Restore only the HSMs of the server's own machine. Those on other machines outlast the server, and their
+  // backups stay in the repository.
   for (const image of images.filter(({ remote }) => remote === undefined)) {
     const file = { path: `${HSM_BACKUPS_FOLDER}/${image.backupId}`, sha256: image.content.sha256 };
     if (await files.copy(repository, file, image.copy)) clusters.push(image);

@@ -15,7 +15,7 @@ export const RESTORED_FRAMES = 'restored.frames';
 export const RESTORED_LOG = 'restored.json';
 
 export interface RestoredLog {
-  /** The name of the node that began the journal. */
+  /** The name of the node that began the audit log. */
   readonly name: string;
   /** The oldest retained index. The frames may begin before it. */
   readonly first: number;
@@ -32,7 +32,7 @@ async function* readFrames(folder: string): AsyncGenerator<LogFrame> {
   if (existsSync(path)) yield* readLogFrames(createReadStream(path, { highWaterMark: 1024 * 1024 }));
 }
 
-/** Returns the first index of each segment. */
+/** Returns the first index of each segment, a part of the log that expires as a whole. */
 export async function listRestoredSegments(folder: string): Promise<readonly number[]> {
   const segments: number[] = [];
   for await (const { first, beginsSegment } of readFrames(folder)) if (beginsSegment) segments.push(first);

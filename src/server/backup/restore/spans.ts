@@ -2,9 +2,9 @@
  * Restores a few small objects without reading the whole archives that contain them.
  *
  * Small objects are stored as byte ranges in an archive. For each run of consecutive ranges, the content
- * index has a `span` record with the run's position in the archive. Spans are not authenticated, so each
- * range must match the checksum in its row. Ranges that are not found here stay in `wanted`, for the full
- * search.
+ * index (the list of what was copied for a recovery point) has a `span` record with the run's position in the
+ * archive. Spans are not authenticated, so each range must match the checksum in its object's database row.
+ * Ranges that are not found here stay in `wanted`, for the full search.
  */
 
 import type { openDiskMap } from '../../platform/database/sqlite/loader.ts';

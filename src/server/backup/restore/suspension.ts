@@ -2,10 +2,12 @@
  * Suspends the accounts of a restored server.
  *
  * A backup may predate revocations, so every account is suspended until the operator resumes it. Until the
- * server is promoted, it counts as a restore drill and touches nothing outside its folder.
+ * operator promotes the server to production, it counts as a restore drill and touches nothing outside its
+ * folder.
  *
- * An account whose row is damaged, or contradicts the audit log, may have been suspended, so it counts as
- * suspended too. If a compromise is recorded, an account stays suspended until its owner has secured it.
+ * An account whose database row is damaged, or contradicts the audit log, may have been suspended, so it
+ * counts as suspended too. If a compromise is recorded, an account stays suspended until its owner has
+ * secured it.
  */
 
 import type { Call, Caller } from '../../../base/aws/call.ts';
@@ -142,6 +144,7 @@ export class Suspension {
     ).ids;
   }
 
+  /** Whether the server was restored and has not been promoted. */
   readonly isDrill = (): boolean => !this.#isLoaded || this.#restore?.value.promoted === 'no';
 
   readonly isAnySuspended = (): boolean => !this.#isLoaded || this.#accounts.size > 0;
@@ -149,7 +152,10 @@ export class Suspension {
   readonly isSuspended = (account: string): boolean =>
     !this.#isLoaded || this.#accounts.has(account) || this.#damaged.has(account);
 
-  /** Rejects if the call acts in a suspended account, unless a new access key of that account signed it. */
+  /**
+   * Rejects if the call acts in a suspended account, unless an access key that was created there after the
+   * restore signed it. Returns undefined if there is nothing to check.
+   */
   readonly check = (
     call: Pick<Call, 'caller' | 'account'>,
     owner: string = call.account,
@@ -172,7 +178,7 @@ export class Suspension {
     };
   }
 
-  /** Rejects with RowError while the account's row is damaged or refused. */
+  /** Rejects with RowError while the account's row is damaged or contradicts the audit log. */
   async #requireRepaired(account: string): Promise<void> {
     await this.#rows.get(accountTable, account);
     await this.load();

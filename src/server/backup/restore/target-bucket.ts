@@ -1,4 +1,7 @@
-/** Restores the content of objects into an unused prefix of a bucket. */
+/**
+ * Restores the content of objects into an unused prefix of a bucket. A marker object in the prefix records
+ * which server owns it. Each piece of content is stored under an id, its *generation*.
+ */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -118,8 +121,8 @@ export class TargetBucket implements Disposable {
 }
 
 /**
- * Returns the rows that prove that a single server owns its prefix. They are in no backup. The server
- * verifies their MACs later.
+ * Returns the database rows that prove that a single server owns its prefix of the bucket. These rows are in
+ * no backup. The server verifies their MACs later.
  */
 export function readClaim(data: string): readonly Row[] {
   using database = openReadOnly(storePath(data), true);

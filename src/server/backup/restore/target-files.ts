@@ -27,9 +27,11 @@ export class TargetFiles implements Disposable {
   }
 
   write(path: string, at: number, bytes: Buffer): void {
+    // Close all files if too many are open. They are reopened on demand.
     if (this.#open.size > MAX_OPEN) this[Symbol.dispose]();
     const file = this.#open.getOrInsertComputed(path, () => {
-      // A backup is not authenticated yet, and must not plant a seal, settings or a certificate authority.
+      // Refuse top-level files and the `tls` folder. The backup is not authenticated yet, and must not plant
+      // a seal, settings or a certificate authority.
       if (!path.includes('/') || /^tls\//i.test(path))
         throw new BackupError('damaged', `the backup names the invalid path ${path}`);
       const full = pathWithin(this.folder, path);

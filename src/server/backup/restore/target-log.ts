@@ -1,6 +1,7 @@
 /**
- * Writes the audit log of a restored server, in the format that restored-log.ts reads. Entries that the
- * backup has lost are replaced by placeholders, so that later entries keep their indexes.
+ * Writes the audit log of a restored server, in the format that restored-log.ts reads: a file of *frames*,
+ * each with one compressed block of entries. Entries that the backup has lost are replaced by placeholders,
+ * so that later entries keep their indexes.
  */
 
 import { createHash } from 'node:crypto';
@@ -37,7 +38,7 @@ async function readFromPoints(
   { first, end }: LogFile,
   take: (bytes: Buffer) => void,
 ) {
-  // The file's hash authenticates them.
+  // No MAC is checked here, because the caller checks the frames against the file's hash.
   for await (const frame of framesOfPoints(repository, first, () => true)) {
     if (frame.first >= end) return;
     if (frame.first >= first) take(encodeLogFrame(frame));
@@ -74,7 +75,7 @@ export class TargetLog {
     this.#files = files;
   }
 
-  /** Adds the files that a snapshot names. The entries of a lost one become placeholders. */
+  /** Adds the log files that a snapshot names. The entries of a lost file become placeholders. */
   async addFiles(repository: Repository, snapshot: RecoveryPoint): Promise<void> {
     const files = snapshot.segments.map(requireLogFile);
     for (const [i, file] of files.entries()) {
@@ -139,7 +140,7 @@ export class TargetLog {
     this.#size += bytes.length;
   }
 
-  /** Ends the journal at a recovery point. The events that had no index at that time get the next ones. */
+  /** Ends the audit log at a recovery point. The events that had no index at that time get the next ones. */
   finish({ node, journal }: RecoveryPoint, unnumbered: readonly EncodedEvent[]): void {
     const { first, size } = journal;
     for (const [i, event] of unnumbered.entries())

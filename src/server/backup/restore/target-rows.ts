@@ -1,9 +1,9 @@
 /**
- * Loads the rows of a restore, and keeps the damaged ones apart.
+ * Loads the database rows of a restore, and keeps the damaged ones apart.
  *
  * A damaged row must not be left out, because a missing Deny or lock would grant something. Nor may the
  * restore act on the row's content. So it is added after the content has been restored, unless the repository
- * has the row as it was before the damage.
+ * still has an intact copy to use instead.
  */
 
 import type { Row } from '../../platform/database/contract.ts';
@@ -21,7 +21,8 @@ const isSame = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) =
 /**
  * Whether the second row is the damaged row as it was before the damage. Damage leaves either the MAC intact,
  * or the version and the content, so an older state of the row never passes. The restored server checks the
- * MAC, as it does for every row. The row of the domain state has no MAC.
+ * MAC, as it does for every row. Only the row of the domain state (the encrypted list of the server's
+ * top-level keys) has no MAC.
  */
 function isOriginalOf(damaged: Row, { version, content, mac }: Row): boolean {
   const hasSameValue = version === damaged.version && isSame(content, damaged.content);
@@ -50,13 +51,14 @@ export class TargetRows {
     const isDamaged = row.isDamaged === true || !this.#canListFiles(row);
     if (isDamaged) this.#damaged.set(rowKey(row), { ...row, content: Buffer.from(row.content) });
     else if (this.#damaged.size > 0) this.#damaged.delete(rowKey(row));
+    // Version 0 is a deletion, which removes any earlier state of a damaged row.
     this.#put(isDamaged ? { ...row, version: 0 } : row);
   };
 
   /**
    * Loads the good copies of damaged rows, from the intact archives up to `point`, and returns the archives
-   * that they came from. The first start MUST authenticate those: the restore writes the files that a row
-   * names, so a forged one could replace the journal.
+   * that they came from. The first start MUST authenticate those archives: the restore writes the files that
+   * a row names, so a forged row could replace the audit log.
    */
   async repair(repository: Repository, point: RecoveryPoint): Promise<readonly Archive[]> {
     if (this.#damaged.size === 0) return [];

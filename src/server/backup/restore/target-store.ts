@@ -1,7 +1,8 @@
 /**
- * Restores into PostgreSQL, in two steps. The command loads the rows. It cannot load the journal, because
- * that needs the seal, and the database is not trusted to keep an unauthenticated journal. So the journal
- * stays in a data folder, and the first node that starts there imports it.
+ * Restores into PostgreSQL, in two steps. The restore command loads the database rows. It cannot load the
+ * audit log, because authenticating the log needs the seal, and the database is not trusted to keep an
+ * unauthenticated log. So the audit log stays in a data folder, and the first node that starts there imports
+ * it.
  */
 
 import { rm } from 'node:fs/promises';
@@ -47,7 +48,10 @@ export async function requireNoLocalData(
   }
 }
 
-/** Moves the rows and tiles of a restored folder into an empty database. */
+/**
+ * Moves the rows and the tiles (the hashes of the audit log's Merkle tree) of a restored folder into an empty
+ * database.
+ */
 export async function moveRows(folder: string, database: Database, { id }: PendingRestore): Promise<void> {
   await using closing = new AsyncDisposableStack();
   closing.defer(() => removeRows(folder));
@@ -65,8 +69,8 @@ async function removeRows(folder: string): Promise<void> {
 }
 
 /**
- * If a restore was killed after `moveRows` had committed, cleans up its folder and returns the pending
- * restore.
+ * If a restore was killed after `moveRows` had committed, cleans up its folder and returns the description of
+ * that restore.
  */
 export async function findLoadedRestore(
   folder: string,
@@ -81,7 +85,7 @@ export async function findLoadedRestore(
 
 /**
  * Returns whether another node has yet to complete a restore of the database. Rejects with BackupError if the
- * data folder belongs to the restore of another store.
+ * data folder belongs to the restore of another database.
  */
 export async function awaitsRestore(data: string, database: Database | undefined): Promise<boolean> {
   const pendingRestore = await readPendingRestore(data);

@@ -6,7 +6,8 @@
  * volumes and local HSMs have closed.
  *
  * In a high-availability cluster, a stopping leader copies what is pending, but the other nodes and the
- * volume host keep serving. Only a hand-over ends their writes too.
+ * volume host keep serving. Only a hand-over (hand-over.ts), which pauses all nodes for a successor, ends
+ * their writes too.
  */
 
 import { messageOf } from '../../../base/errors.ts';
@@ -25,7 +26,7 @@ export interface DrainingParts extends Pick<StartContext, 'live' | 'log'> {
   readonly attachments: Pick<Attachments, 'pause' | 'disconnect' | 'resume'>;
   /** The client of the HSM host on this machine. HSMs on other machines are not paused. */
   readonly localHsms: Pick<HostClient, 'pauseClients'> | undefined;
-  /** See `Backup.writer`. */
+  /** Returns the writer of the backup repository, if this process is writing it. */
   readonly writer: () => BackupWriter | undefined;
 }
 
@@ -79,8 +80,8 @@ export class CleanStop {
         );
       const { point, lost } = await writer.drain(signal);
       this.problem = lost;
-      // Only warn about these. The operator cannot unlock a tenant's cluster, so an error would make every
-      // stop fail. A restore reports them too.
+      // HSM clusters that could not be backed up cause only a warning. The operator cannot unlock a tenant's
+      // cluster, so an error would make every stop fail. A restore reports them too.
       for (const cluster of point.staleClusters)
         log.warn('the backup is incomplete', { loss: staleClusterText(cluster) });
     }).catch((error: unknown) => {

@@ -2,8 +2,8 @@
  * A hand-over stops all nodes from serving, and writes a last recovery point that lacks nothing. Another
  * server can then continue from that point without losing a change.
  *
- * The state is one row, which is in no backup. It therefore survives restarts with any settings, but the
- * successor does not inherit it. The stages are:
+ * The state is one database row, which is in no backup. It therefore survives restarts with any settings, but
+ * the successor does not inherit it. The stages are:
  *
  * - `draining`: each node refuses calls, even those that have run but are not answered yet, and adds its name
  *   to the row. When all have done so, the leader disconnects the clients of volumes and local HSMs, and
@@ -12,8 +12,8 @@
  * - `closing`: the leader writes the last point.
  * - `done`: the repository is no longer written.
  * - `resuming`: the leader writes another point, and then deletes the row. From then on, a copy that was
- *   restored from the last point cannot be promoted. If one was promoted already, the new point fails, and
- *   this server stops.
+ *   restored from the last point cannot be promoted to production. If a copy was promoted already, the new
+ *   point fails, and this server stops.
  *
  * This file has the state that calls depend on. run-hand-overs.ts does the work.
  */
@@ -60,7 +60,7 @@ export class HandOver {
     return this.#record !== undefined && this.#record.stage !== 'failed';
   }
 
-  /** See `ContinuousParts.isClosed`. */
+  /** Whether no more recovery points may be written, except for the last one of the hand-over. */
   get isClosed(): boolean {
     return this.#record?.stage === 'closing' || this.#record?.stage === 'done';
   }
@@ -80,7 +80,8 @@ export class HandOver {
   }
 
   /**
-   * Reloads the row. A single server has no change feed, so it MUST call this after each commit of the row.
+   * Reloads the row. A single server is not notified of changed rows, so it MUST call this after each commit
+   * of the row.
    */
   readonly load = coalesceRuns(async () => {
     this.#record = (await this.read())?.value;

@@ -1,6 +1,6 @@
 /**
- * Moves a hand-over through the stages that hand-over.ts describes. Each step can be repeated, also by
- * another leader.
+ * Moves a hand-over (the pause in which the backup is completed for a successor) through the stages that
+ * hand-over.ts describes. Each step can be repeated, also by another leader.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -51,8 +51,8 @@ export function runHandOvers(parts: HandOverParts): () => Promise<void> {
 }
 
 /**
- * Returns a function that pauses or resumes volumes and local HSMs as the row requires, and resolves when
- * they have.
+ * Returns a function that pauses or resumes volumes and local HSMs as the hand-over's database row requires,
+ * and resolves when that is done.
  */
 function hostPauser({ handOver, attachments, localHsms }: HandOverParts): () => Promise<unknown> {
   let wasPaused: boolean | undefined = false;
@@ -84,6 +84,7 @@ async function follow({ handOver, node }: HandOverParts, applyToHosts: () => Pro
     await handOver.update(record, ({ paused }) => ({ paused: [...paused, node] }));
 }
 
+/** Runs on the leader: does the work of the current stage. `term` aborts when this node stops leading. */
 async function lead(parts: HandOverParts, term: AbortSignal): Promise<void> {
   const { handOver } = parts;
   const { record } = handOver;
@@ -118,8 +119,8 @@ async function drain(parts: HandOverParts, record: HandOverRecord, writer: Backu
   if (serving.size > 0) throw new Error(`the time ran out while waiting for ${[...serving].join(', ')}`);
 
   await attachments.disconnect();
-  // List the pending disks before capturing. Otherwise a job could complete one after the capture, and it
-  // would be neither in the backup nor reported.
+  // List the disks that are still being created before the volumes are backed up. Otherwise a job could
+  // complete a disk afterwards, and that disk would be neither in the backup nor reported.
   const losses = (await listDisks(rows))
     .filter(({ isPending }) => isPending)
     .map(({ id }) => `${id} is still being created, so it is not in the backup`);

@@ -1,6 +1,6 @@
 /**
- * Defines captures, and their manifests. A capture is a frozen image of a volume or snapshot, which a backup
- * can copy while clients keep writing. Its manifest lists the hash of each block. Format:
+ * Defines captures, and their manifests. A capture is a frozen image of a volume or EBS snapshot, which a
+ * backup can copy while clients keep writing. Its manifest lists the hash of each block. Format:
  * docs/internals/formats/volume-capture.md.
  */
 
@@ -14,12 +14,13 @@ import { readCopy } from '../repository/copies.ts';
 import { copyName, type Repository } from '../repository/repository.ts';
 
 export interface Capture {
-  /** The id of the row, of the frozen image and of the manifest. */
+  /** The id of the capture's database row, which is also that of the frozen image and of the manifest. */
   readonly id: string;
   /** The id of the volume or snapshot. */
   readonly disk: string;
   /** Milliseconds since the epoch. */
   readonly time: number;
+  /** The id of the pool, the group of images that share a data key and can share blocks. */
   readonly pool: string;
   /** In bytes. */
   readonly size: number;
@@ -60,15 +61,18 @@ export const manifestPath = (id: string): string => `${CAPTURES_FOLDER}/${id}`;
 export const blockPath = (sha256: string): string => `volume-blocks/${sha256}`;
 /** Returns the path under which a repository has a block or the manifest of a differential capture. */
 const changePath = ({ base }: DifferentialCapture, name: string): string => `volume-changes/${base}/${name}`;
-/** If the copy belongs to a differential capture, returns the id of its base. Otherwise returns undefined. */
+/**
+ * If the repository file `name` belongs to a differential capture, returns the id of its base. Otherwise
+ * returns undefined.
+ */
 export const baseOfCopy = (name: string): string | undefined =>
   /^files\/..\/volume-changes\+([^+]+)\+/.exec(name)?.[1];
 
-/** Returns the name of the copy of a capture's manifest. */
+/** Returns the name of the repository file with a capture's manifest. */
 export const manifestCopy = (capture: Capture): string =>
   copyName(isDifferential(capture) ? changePath(capture, capture.id) : manifestPath(capture.id));
 
-/** Returns the name of the copy of a block that the capture's manifest lists. */
+/** Returns the name of the repository file with a block that the capture's manifest lists. */
 export const blockCopy = (capture: Capture, sha256: string): string =>
   copyName(isDifferential(capture) ? changePath(capture, sha256) : blockPath(sha256));
 
@@ -78,7 +82,8 @@ export const captureTable = defineTable<Capture>({
   secret: 'none',
   backup: 'async',
   isDeciding: false,
-  // A capture is dropped once its volume or snapshot is gone.
+  // A reset of a development server keeps these rows, because a capture is dropped anyway once its volume or
+  // snapshot is gone.
   onReset: 'keep',
   token: 'none',
   // A differential capture names no files, because changes.ts copies it to the repository before its row

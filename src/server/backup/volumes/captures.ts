@@ -1,10 +1,10 @@
 /**
- * Captures volumes and snapshots for backups, and drops the captures that are no longer needed.
+ * Captures volumes and EBS snapshots for backups, and drops the captures that are no longer needed.
  *
  * Clients keep writing while a volume is copied, so a direct copy would mix blocks from different times. A
  * backup therefore copies a capture, which has three parts: a frozen clone on the volume host, a manifest
- * with the hashes of its blocks, and a row. A full capture lists every block. A differential capture lists
- * only the blocks that differ from a full one, its base (changes.ts).
+ * with the hashes of its blocks, and a database row. A full capture lists every block. A differential capture
+ * lists only the blocks that differ from a full one, its base (changes.ts).
  *
  * The row is written last and deleted first. A crash therefore leaves at most a clone and a manifest without
  * a row, and the next `drop` removes those.
@@ -48,7 +48,7 @@ export interface CapturesParts {
   readonly host: Pick<VolumeClient, 'call' | 'machine' | 'state'>;
   /** Aborts when the server stops. Reading a large volume would otherwise delay that. */
   readonly signal: AbortSignal;
-  /** See `BackupView.mayRemove`. */
+  /** Returns whether deleted content may be removed, because no backup still has to copy it. */
   readonly mayRemove: () => Promise<boolean>;
 }
 
@@ -66,7 +66,10 @@ interface CaptureChain {
   readonly base: Capture;
 }
 
-/** The state of one pass over all disks. `own`, `last` and `full` are the captures that existed before it. */
+/**
+ * The state of one pass over all disks. `own` has a disk's captures, `last` its newest full capture, and
+ * `full` the full captures of all disks, each as before the pass.
+ */
 interface Pass {
   readonly disks: readonly {
     readonly disk: Disk;
@@ -74,7 +77,7 @@ interface Pass {
     readonly last: Capture | undefined;
   }[];
   readonly full: readonly Capture[];
-  /** The newest full capture of each pool. */
+  /** The newest full capture of each pool, the group of disks that share a data key and can share blocks. */
   readonly byPool: Map<string, Capture>;
   readonly captured: string[];
   readonly failed: string[];
@@ -135,6 +138,7 @@ export class Captures {
     return this.#queues.renewals.idle();
   }
 
+  /** Begins a pass, and takes a full capture of each disk that has none. */
   #takeFirst(): Promise<Pass> {
     const rows = new IntactRows(this.#parts.rows);
     return this.#queues.first.run(async () => {
@@ -148,7 +152,8 @@ export class Captures {
           return { disk, own, last: own.findLast((each) => !isDifferential(each)) };
         });
       const byPool = new Map(full.map((each) => [each.pool, each]));
-      // A disk that is not listed may only have a damaged row.
+      // If a damaged row was skipped, consider only the captures of listed disks, because an unlisted disk
+      // may still exist.
       const known = rows.hasSkipped
         ? disks.flatMap(({ own }) => own.filter((each) => !isDifferential(each)))
         : full;

@@ -6,8 +6,10 @@
  * capture: the blocks that differ from the full one. A new differential capture replaces the previous one in
  * three steps:
  *
- * 1. Its new blocks are copied, and then its manifest. A manifest therefore proves that its blocks are there.
- * 2. One commit adds the new row and deletes the previous one, and a recovery point is written.
+ * 1. Its new blocks are copied, and then its manifest, the list of their hashes. A manifest therefore proves
+ *    that its blocks are there.
+ * 2. One commit adds the new capture's database row and deletes the previous one, and a recovery point is
+ *    written.
  * 3. The previous manifest is removed, and then the blocks that only it needed.
  *
  * The newest point therefore always names a complete capture. A crash leaves only unused copies, which
@@ -40,7 +42,7 @@ export interface ChangesParts {
   readonly reserve: Reserve;
   /** Whether content was skipped, so that the repository may lack blocks of any full capture. */
   readonly hasShortfall: () => boolean;
-  /** See `RecoveryPointWriter.copied`. */
+  /** Resolves when the content of the recovery points so far has been copied to the repository. */
   readonly copied: () => Promise<void>;
   readonly remove: (names: readonly string[]) => Promise<void>;
 }
@@ -55,14 +57,15 @@ const BLOCKS_AT_ONCE = 4;
 const MAX_REPORTED = 10;
 
 /**
- * Takes differential captures, and copies them to the repository. Use an instance for one session only,
- * because it caches what the repository contains.
+ * Takes differential captures, and copies them to the repository. Use an instance for one connection to the
+ * repository only, because it caches what the repository contains.
  */
 export class VolumeChanges {
   readonly #parts: ChangesParts;
   /** Serializes the work on each volume. */
   readonly #queue = new TaskQueue();
   readonly #busy = new Set<string>();
+  /** For each volume, the time up to which the repository has all its writes. */
   readonly #asOf = new Map<string, number>();
   /** The ids of the captures that the repository is known to have. */
   readonly #saved = new Set<string>();
@@ -159,6 +162,7 @@ export class VolumeChanges {
       (this.#revisions.byVolume.get(id) ?? 0) > count
         ? (await captures.list()).filter(({ disk }) => disk === id)
         : (listed.get(id) ?? []);
+    // Takes a volume's time from the rows of its captures, unless a time is known already.
     const assumeRows = (id: string): void => {
       const time = savedTime(listed.get(id));
       if (time !== undefined && !this.#asOf.has(id)) this.#asOf.set(id, time);

@@ -1,4 +1,7 @@
-/** Lets the backup of volumes continue if the row of one disk or capture is damaged. */
+/**
+ * Lets the backup of volumes continue if the database row of one disk, or of one of its backed-up states
+ * (captures), is damaged.
+ */
 
 import type { ScanOptions } from '../../platform/database/contract.ts';
 import { isDamaged } from '../../platform/database/damage.ts';

@@ -39,6 +39,7 @@ export const fillReplacementHosts =
   (term) =>
     parts.volumeHost.prepareWith((id, host) => term.run(() => adopt(parts, term, id, host)));
 
+/** Fills the new host `id` from the backup, and records it as the server's volume host. */
 async function adopt(parts: ReplacementParts, term: Term, id: string, host: VolumeCalls): Promise<void> {
   const { rows, log, events, volumeHost } = parts;
   if (!(await mayReplaceHost(rows, id))) return;
@@ -79,9 +80,9 @@ async function fill({ rows, place }: ReplacementParts, term: Term, host: VolumeC
 }
 
 /**
- * Wraps a host so that the leader's term is confirmed before each call, because a former leader must not
- * change a host that is in use. `writeStored` is exempt: it writes only to captures, and those are frozen by
- * the time the host is in use.
+ * Wraps a host so that each call first confirms that this node still leads, because a former leader must not
+ * change a host that is in use. `writeStored` is exempt: it writes only to captures (the backed-up states of
+ * volumes), and those are frozen by the time the host is in use.
  */
 const whileLeading = (host: VolumeCalls, term: Term): VolumeCalls => ({
   async call(name, request) {

@@ -46,7 +46,7 @@ export interface RestoredVolumes {
   readonly uncaptured: readonly number[];
   /** The ids of the volumes, snapshots and captures that the host has. */
   readonly images: readonly string[];
-  /** The ids of the volumes among them that lack blocks. */
+  /** The ids of the volumes in `images` that lack blocks. */
   readonly incomplete: readonly string[];
 }
 
@@ -59,10 +59,11 @@ interface LoadedCapture extends Capture {
 const NO_BLOCK = Buffer.alloc(0);
 
 /**
- * Fills the data folder `target`. The rows MUST be in the folder `data` already.
+ * Writes the volumes and snapshots into the data folder `target`. The restored database MUST be in the folder
+ * `data` already.
  *
  * `isNewest` returns whether the restored recovery point is still the newest. If it is not, a missing
- * differential capture is not damage: the server may have replaced it.
+ * differential capture (the changes since a full capture) is not damage: the server may have replaced it.
  */
 export async function restoreVolumes(
   repository: Repository,
@@ -81,7 +82,8 @@ export async function restoreVolumes(
 const mayHaveContent = ({ hasContent, isPending }: Disk): boolean => hasContent || isPending;
 
 /**
- * Like `restoreVolumes`, for a running volume host. The host MUST have none of the images that the rows name.
+ * Like `restoreVolumes`, for a running volume host. The host MUST have none of the volumes, snapshots and
+ * captures that the database names.
  */
 export async function fillHost(
   repository: Repository,
@@ -135,7 +137,7 @@ export async function hasDisks(data: string): Promise<boolean> {
 
 /**
  * Returns the capture with the fewest missing blocks, and the newest of those. Only a volume may use an
- * incomplete one: the remaining blocks may still be useful, but a snapshot must never change.
+ * incomplete capture: its remaining blocks may still be useful, whereas a snapshot must never change.
  */
 function bestCapture({ kind }: Disk, captures: readonly LoadedCapture[]): LoadedCapture | undefined {
   const [best] = captures.toSorted((a, b) => a.missing - b.missing || b.time - a.time);
@@ -143,8 +145,8 @@ function bestCapture({ kind }: Disk, captures: readonly LoadedCapture[]): Loaded
 }
 
 /**
- * Writes each full capture as its difference from the one before it in its pool, so that they share blocks
- * again.
+ * Writes each full capture as its difference from the previous capture in its pool (the images under one data
+ * key), so that they share blocks again. Then writes the differential captures that are based on it.
  */
 async function* loadCaptures(
   repository: Repository,
@@ -213,8 +215,9 @@ async function loadImage(repository: Repository, host: VolumeCalls, image: Image
 }
 
 /**
- * Reads a block and checks its hash. XTS does not detect tampering, so this is the only check. The hash comes
- * from the manifest, which the row's MAC covers.
+ * Reads a block and checks its hash. The volumes' cipher mode, XTS, does not detect tampering, so this is the
+ * only check. The hash comes from the capture's list of blocks (its manifest), which the MAC of the capture's
+ * database row covers.
  */
 async function readBlock(
   repository: Repository,
@@ -229,7 +232,7 @@ async function readBlock(
   return hash('sha256', block, 'hex') === sha256 ? block : undefined;
 }
 
-/** Returns the changes that make the rows agree with the images that were restored. */
+/** Returns the changes that make the database agree with the volumes and snapshots that were restored. */
 export async function settleVolumes(
   rows: Rows,
   host: VolumeClient,

@@ -1,6 +1,7 @@
 /**
- * Verifies the differential volume captures (changes.ts) of the newest recovery point, for `lockholm backup
- * verify`. No content index lists them, so they are found through their rows.
+ * Verifies the backed-up volume changes of the newest recovery point, for `lockholm backup verify`. These
+ * *differential captures* (changes.ts) have the blocks that differ from a volume's last full copy. No index
+ * of the repository lists them, so they are found through their database rows.
  */
 
 import { decodeRow } from '../../platform/database/row-content.ts';
@@ -13,9 +14,9 @@ import { planRestore } from '../restore/plan.ts';
 import { blockCopy, type Capture, captureTable, isDifferential, Manifest, manifestCopy } from './capture.ts';
 
 /**
- * Returns a message for each damaged file. A running server may replace a capture during the check. It first
- * writes a later recovery point, and then removes the manifest. So a capture is skipped if a later point
- * exists and its manifest is gone.
+ * Returns a message for each damaged file. A running server may replace a capture during the check. The
+ * server first writes a later recovery point, and then removes the capture's manifest (its list of blocks).
+ * So a capture is skipped if a later point exists and its manifest is gone.
  */
 export async function verifyChanges(repository: Repository, head: RecoveryPoint): Promise<readonly string[]> {
   // An on-demand backup has a new full capture of each volume.

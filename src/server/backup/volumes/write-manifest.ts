@@ -10,10 +10,11 @@ import { type Capture, encodeEntry, ignoreLostOnHost, Manifest, UNMAPPED } from 
 
 export interface ManifestSources {
   /**
-   * Captures whose hashes can be reused: an earlier one in the same pool, followed by its base if it has one.
+   * Captures (frozen images) whose hashes can be reused: an earlier capture under the same data key, followed
+   * by the full capture that it is based on, if any.
    */
   readonly known: readonly Capture[];
-  /** If this is set, the manifest has only the blocks that differ from it. */
+  /** If this is set, the manifest has only the blocks that differ from this capture. */
   readonly base?: Capture;
 }
 

@@ -13,7 +13,10 @@ import type { SaveWait } from './deadlines.ts';
 /** The `problem` of a backup whose repository works, but whose next recovery point is slow. */
 export const POINT_IS_WAITING = 'a recovery point is waiting for the database, an engine or an HSM';
 
-/** The bytes that bulk work could add once all content from before `time` was copied (bulk-space.ts). */
+/**
+ * The bytes that re-encryptions and migrations could add, measured once all content from before `time` was
+ * copied (bulk-space.ts).
+ */
 export interface MeasuredSpace {
   readonly bytes: number;
   /** Milliseconds since the epoch. */
@@ -28,22 +31,31 @@ export interface BackupState {
   /** The id of the repository, once it has been opened. */
   readonly id?: string;
   readonly newest?: Pick<RecoveryPoint, 'time' | 'staleClusters'> & {
-    /** The images of HSM clusters. Absent if an earlier version published the state. */
+    /** The backups of HSM clusters. Absent if the leader runs an earlier version. */
     readonly clusters?: RecoveryPoint['clusters'];
-    /** The size of the journal in that recovery point. Absent if an earlier version published the state. */
+    /**
+     * The number of audit log entries in that recovery point. Absent if the leader runs an earlier version.
+     */
     readonly logSize?: number;
   };
+  /** The content that was skipped because the repository was full. */
   readonly shortfall?: SkippedContent;
   readonly space?: MeasuredSpace;
   /** The number of recovery points and snapshots whose content is still being copied. */
   readonly incomplete: number;
-  /** See `VolumeChanges.oldest`. */
+  /** The volumes whose backed-up content is oldest, oldest first. */
   readonly volumes?: readonly VolumeAge[];
-  /** See `BackupCopies.pruningStopped`. */
+  /** The reason why damage prevents the pruning of old recovery points, if it does. */
   readonly pruningStopped?: string;
-  /** See `BackupCopies.awaitsRetry`. */
+  /**
+   * Whether pruning has stopped only because the newest snapshot is incomplete, which another snapshot may
+   * fix.
+   */
   readonly awaitsRetry?: boolean;
-  /** See `BackupCopies.lastGoodTime`. */
+  /**
+   * If the newest recovery point depends on a snapshot of a damaged database, the time to restore to instead,
+   * in milliseconds since the epoch.
+   */
   readonly lastGoodTime?: number;
 }
 
@@ -53,7 +65,10 @@ interface DrainResult {
   readonly lost: string | undefined;
 }
 
-/** Completes the backup for a stop or a hand-over. If a method cannot finish, it rejects with the reason. */
+/**
+ * Completes the backup for a stop or for a hand-over to a successor. If a method cannot finish, it rejects
+ * with the reason.
+ */
 export interface BackupWriter {
   /** Describes the work that is left, for the operator. */
   readonly progress: string;
@@ -65,8 +80,8 @@ export interface BackupWriter {
   /** Copies what is pending while clients may still be writing, so that a later `drain` has less to do. */
   catchUp(signal: AbortSignal): Promise<void>;
   /**
-   * Writes a recovery point with all its content, even while `ContinuousParts.isClosed`. See
-   * `RecoveryPoint.isFinal`.
+   * Writes the last recovery point of a hand-over, with all its content. `isFinal` marks the point as
+   * complete, unless it lacks something.
    */
   writeLastPoint(isFinal: boolean): Promise<RecoveryPoint>;
   /** Writes a recovery point. It is skipped if nothing has changed, unless the last point was final. */
@@ -92,21 +107,24 @@ export interface Backup {
   /** Starts a recovery point soon, if this process writes the repository. */
   wake(): void;
   /**
-   * Returns whether all commits to `sync` tables so far have become durable in the repository before the
-   * deadline. The default is the long wait.
+   * Returns whether all commits so far to the tables that are backed up synchronously have become durable in
+   * the repository before the deadline. The default is the long wait.
    */
   save(wait?: SaveWait): Promise<boolean>;
   /** Returns whether the repository accepts writes. */
   probe(): Promise<boolean>;
-  /** See `BackupView.isCompared`. */
+  /** Returns whether the server has been compared with the repository, and is not behind it. */
   isCompared(): Promise<boolean>;
-  /** See `BackupView.mayRemove`. */
+  /** Returns whether deleted content may be removed, because the backup no longer has to copy it. */
   mayRemove(): Promise<boolean>;
   /**
    * Takes a snapshot, removes everything before it, and returns its time. Unless
    * `allowsIncomplete` is set, it rejects if the snapshot lacks content.
    */
   prune(allowsIncomplete?: boolean): Promise<number>;
-  /** See `BackupCopies.repair`. */
+  /**
+   * Repairs the named files of the repository from the server's data. Rejects unless this process writes the
+   * repository.
+   */
   repair(names: readonly string[]): Promise<readonly RepairedFile[]>;
 }

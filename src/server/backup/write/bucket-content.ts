@@ -24,8 +24,9 @@ export class BucketContent {
   }
 
   /**
-   * Copies an object unless the repository has it. Returns false if neither has it. An object with a wrong
-   * size or checksum counts as lost.
+   * Copies an object unless the repository has it. `generation` is the content's id in the bucket. Returns
+   * false if neither the bucket nor the repository has the content. An object with a wrong size or checksum
+   * counts as lost.
    */
   async copy(name: string, generation: string, ref: FileRef): Promise<boolean> {
     const { min, max } = assertDefined(ref.sizes, 'sizes of an object');
@@ -47,7 +48,10 @@ export class BucketContent {
     });
   }
 
-  /** Reads a small object, which backups store as a range of a pack file. Returns undefined if it is lost. */
+  /**
+   * Reads a small object, which backups store as a byte range of a file that many objects share. Returns
+   * undefined if it is lost.
+   */
   read(generation: string, size: number): Promise<Buffer | undefined> {
     return this.#withRetries(async () => this.#bucket.locate(generation).readSmall(size)).catch(ignoreLost);
   }

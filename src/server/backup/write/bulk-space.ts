@@ -16,7 +16,10 @@ import type { BackupState, MeasuredSpace } from './backup.ts';
 const MEASURE_EVERY_MS = 2000;
 /** Commits are summed in steps of this length, so that their list stays short. */
 const STEP_MS = 100;
-/** Nothing is measured while the repository is down. Beyond this many steps, the last one grows instead. */
+/**
+ * The maximum number of steps. Nothing is measured while the repository is down, so beyond this number the
+ * last step grows instead.
+ */
 const MAX_STEPS = 10_000;
 
 /** Measures the space for bulk work, in the process that writes the repository. */
@@ -48,13 +51,14 @@ export class SpaceGauge {
   }
 }
 
-/** Admits bulk work on one node while the last measurement leaves space for it. */
+/** Allows bulk work on one node while the last measurement leaves space for it. */
 export class BulkSpace implements BackupSpace {
   readonly #clock: Pick<Clock, 'now'>;
   readonly #readState: () => Pick<BackupState, 'space' | 'shortfall'> | undefined;
   /** The content that the last measurement may not include, oldest first, and its sum. */
   readonly #commits: { readonly until: number; bytes: number }[] = [];
   #committed = 0;
+  /** The bytes that bulk work is writing now. */
   #claimed = 0;
 
   /** `readState` returns undefined if the server writes to no repository. */

@@ -30,11 +30,17 @@ import type { KnownDamage } from './damage.ts';
 import type { KnownSnapshot } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
-/** In a folder, the recovery points are read again after this time. In a bucket, each request costs money. */
+/**
+ * How often the recovery points in a folder are read again. Those in a bucket are not, because each request
+ * costs money.
+ */
 const REREAD_MS = 3_600_000;
 /** A snapshot with more bytes than this is read only after `REREAD_MS`. */
 const SMALL_SNAPSHOT = 4 * 1024 * 1024;
-/** Limits the damaged files that one check reports. A single one is enough to start a new chain. */
+/**
+ * Limits the damaged files that one check reports. One damaged file is enough to start a new chain, with a
+ * new snapshot.
+ */
 const MAX_FOUND = 100;
 
 export interface ChainParts {
@@ -89,7 +95,10 @@ export async function checkChain(
   damage.checked = { ...checked, snapshotDue };
 }
 
-/** Writes the identity file and the start marker again if they are damaged or missing. */
+/**
+ * Rewrites the identity file (repository.json) and the start marker (the file that names the oldest retained
+ * recovery point) if they are damaged or missing.
+ */
 export async function repairMarkers(
   repository: Repository,
   { rows, report }: Pick<BackupSource, 'rows' | 'report'>,

@@ -1,6 +1,6 @@
 /**
- * Verifies the MACs of rows before they are written to a backup. Otherwise a damaged row would in time
- * replace its last good copy.
+ * Verifies the MACs of database rows before they are written to a backup. Otherwise a damaged row would in
+ * time replace its last good copy.
  */
 
 import type { Row } from '../../platform/database/contract.ts';
@@ -13,7 +13,7 @@ import type { CopiedRow } from '../repository/recovery-point.ts';
 const MAX_MAC_BYTES = 64;
 
 /**
- * Replaces an invalid version. No real row reaches this version. If one did, a restore could not recognize
+ * Replaces an invalid version. No real row reaches this version. If a row did, a restore could not recognize
  * the row's good copy.
  */
 const UNUSED_VERSION = 2 ** 52;
@@ -29,7 +29,10 @@ export async function hasValidMacs(
   return rows.map((row) => valid.has(row));
 }
 
-/** The change feed gives a deleted row no content. A row whose version alone is 0 is damaged. */
+/**
+ * Whether a row stands for a deletion, which has version 0 and no content. A row with version 0 and content
+ * is damaged.
+ */
 const isDeletion = ({ version, content }: Row): boolean => version === 0 && content.length === 0;
 
 const isDomainState = ({ table, id }: Row): boolean => table === domainRow.table && id === domainRow.id;
@@ -37,13 +40,17 @@ const isDomainState = ({ table, id }: Row): boolean => table === domainRow.table
 const hasMac = (row: Row): boolean => !isDeletion(row) && hasRowMacs(row.table);
 
 /**
- * Whether the row of the domain state, which has no MAC, differs from the state in force. The state can
- * change at any time, so only a row of the same version is compared.
+ * Whether the row of the domain state (the encrypted list of the server's top-level keys), which has no MAC,
+ * differs from the state in use. The state can change at any time, so only a row of the same version is
+ * compared.
  */
 const differsFrom = (inForce: StoredState, { version, content }: Row): boolean =>
   version === inForce.version && Buffer.compare(content, encodeState(inForce, version).content) !== 0;
 
-/** Returns the rows, with the damaged ones marked. Those get a version that every store accepts. */
+/**
+ * Returns the rows, with the damaged ones marked. A damaged row with an invalid version gets one that every
+ * database accepts.
+ */
 export async function markDamaged(
   rows: readonly Row[],
   {

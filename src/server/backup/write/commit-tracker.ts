@@ -1,7 +1,8 @@
 /**
  * Delays a response until the commits that it depends on are in the backup repository. Otherwise a client
  * could encrypt data under a new key, and lose both when the server's disk fails. The rules are the same for
- * a single server and for a node: what differs is in the store's `Backlog`.
+ * a single server and for a node: what differs is in the `Backlog`, which lists what is not backed up yet. A
+ * `sync` table is one whose commits wait for the backup, such as those of keys and permissions.
  */
 
 import { ServiceError } from '../../../base/errors.ts';
@@ -58,9 +59,9 @@ const newKeysOf = ({ put = [] }: StoreChange): readonly NewKey[] =>
 
 /** Tracks commits to the tables that are backed up synchronously (`sync`), and makes calls wait for them. */
 export class CommitTracker {
-  /** All reads and commits of the API process MUST go through this store. */
+  /** The database, wrapped to track commits. All reads and commits of the API process MUST go through it. */
   readonly store: Store;
-  /** See `BackupSource.passwordChanges`. */
+  /** The number of commits that changed the password of a custom key store. */
   passwordChanges = 0;
   readonly #backlog: Backlog;
   readonly #tables: Tables;
@@ -91,12 +92,14 @@ export class CommitTracker {
     return this.#backup?.state;
   }
 
-  /** Whether a new key is waiting for an image of its HSM cluster. */
+  /** Whether a new key is waiting for a backup of its HSM cluster. */
   get hasUnsavedHsmKeys(): boolean {
     return this.#backlog.hasLocalHsmKeys;
   }
 
-  /** See `BackupView.withheldMaterial`. */
+  /**
+   * Returns the ids of the keys and key material that must not be used yet, because they are not backed up.
+   */
   readonly withheldMaterial = (): Backlog['keys'] | undefined => {
     const { keys } = this.#backlog;
     return keys.size > 0 && this.#backup !== undefined && this.#refusesInOutage() ? keys : undefined;
@@ -104,10 +107,11 @@ export class CommitTracker {
 
   /**
    * Waits until what a call changed, and the key material that it used, are in the repository. In an outage
-   * it rejects only for new key material.
+   * of the repository, it rejects only for new key material.
    *
-   * After any other commit, it catches up with the store. A hand-over does not wait for a frozen node. When
-   * that node wakes up, catching up keeps it from acknowledging an upload that the last recovery point lacks.
+   * After any other commit, it reads the database's latest changes, to learn of a hand-over (the pause for a
+   * successor). A hand-over does not wait for a frozen node. When that node wakes up, catching up keeps it
+   * from acknowledging an upload that the last recovery point lacks.
    */
   readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
     if (this.#backup === undefined || this.#backlog.isEmpty) return undefined;
@@ -117,8 +121,8 @@ export class CommitTracker {
 
   async #save(backup: Backup, call: PipelineCall): Promise<void> {
     const isSaved = await backup.save(this.#needsUnsaved(call) && this.#refusesInOutage() ? 'long' : 'brief');
-    // A recovery point can lack a key although it was written: the image of an HSM may be stale. Before
-    // refusing the call, make sure that the list of keys is as new as that point.
+    // Even a recovery point that was written can lack a key, because the backup of an HSM may be stale.
+    // Before refusing the call, make sure that the list of keys is as new as that point.
     if (isSaved && this.#needsUnsaved(call)) await this.#backlog.catchUp();
     if (this.#needsUnsaved(call) && this.#refusesInOutage()) throw notBackedUp();
     if (!isSaved) this.#logUnsaved(backup, call);
@@ -130,7 +134,8 @@ export class CommitTracker {
    * that only confirms an earlier change is logged too.
    */
   #logUnsaved({ state, hasLateChanges }: Backup, call: PipelineCall): void {
-    // A restored server has no backup to miss until it is promoted.
+    // Do not log on a restored server that has not been promoted to production, because its backup has not
+    // started.
     const hasStarted = state.newest !== undefined || state.problem !== undefined || hasLateChanges;
     const { service, operation, requestId } = call;
     if (hasStarted && mayHaveChanged(call, this.#tables))
@@ -145,7 +150,8 @@ export class CommitTracker {
   async #commit(change: StoreChange): Promise<CommitResult> {
     const backup = this.#backup;
     const refuses = this.#refusesInOutage();
-    // If keys are allowed in an outage, a list of them all would grow for as long as that lasts.
+    // Track the new keys that calls must wait for. If keys are allowed in an outage, only those in HSMs are
+    // tracked, because a list of all keys would grow for as long as the outage lasts.
     const newKeys = backup ? newKeysOf(change).filter(({ isInHsm }) => refuses || isInHsm) : [];
     if (refuses && newKeys.length > 0 && !(await backup?.probe())) throw notBackedUp();
     try {

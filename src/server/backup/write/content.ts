@@ -1,10 +1,10 @@
 /**
- * Copies the content (objects, volume blocks and files of the log's tree) that the rows of a recovery point
- * or snapshot refer to.
+ * Copies the content (objects, volume blocks and files of the audit log's Merkle tree) that the database rows
+ * of a recovery point or snapshot refer to.
  *
- * Each large file gets its own copy in the repository. Small objects are byte ranges of pack files, and are
- * collected in one archive of ranges. A second archive, the content index, lists what was copied and what was
- * lost.
+ * Each large file gets its own copy in the repository. Small objects are byte ranges of shared files (packs),
+ * and are collected in one archive of ranges. A second archive, the content index, lists what was copied and
+ * what was lost. The *reserve* is the repository's last free space, which is kept for keys and permissions.
  */
 
 import { open } from 'node:fs/promises';
@@ -39,7 +39,10 @@ const BATCH = 4096;
 const COPIES_AT_ONCE = 4;
 const READS_AT_ONCE = 16;
 const MAX_LOST_ROWS = 3;
-/** A restore of one small object reads about this much of its archive (../restore/spans.ts). */
+/**
+ * The maximum size of a span, a run of ranges whose position the index records. A restore of one small object
+ * reads one span (../restore/spans.ts).
+ */
 const SPAN_BYTES = 256 * 1024;
 
 interface ContentRef {
@@ -64,7 +67,8 @@ export async function writeContent(
 ): Promise<ContentSummary> {
   const writer = create();
   return writer.write(rows()).catch(async (error: unknown) => {
-    // The session outlasts a damaged archive, so nothing else would remove the uploads.
+    // Remove the unfinished uploads now. A damaged archive does not reopen the repository, which would remove
+    // them.
     if (error instanceof FileDamage) await writer.discard();
     if (reserve === undefined || !isRefusedWrite(error)) throw error;
     reserve.pause();
@@ -97,7 +101,10 @@ export class ContentWriter {
    */
   #span: { readonly path: string; readonly first: number; last: number; readonly start: number } | undefined;
 
-  /** Without a reserve, no content is skipped. */
+  /**
+   * `name` is the name of the content index, and `isLone` is true for an on-demand backup. Without `reserve`,
+   * no content is skipped.
+   */
   constructor(
     repository: RepositoryAccess,
     source: BackupSource,
@@ -128,8 +135,8 @@ export class ContentWriter {
     await this.#flushRanges();
     await this.#endSpan();
     const { authenticator } = this.#source;
-    // An interrupted attempt may have published the ranges already. If those differ from these, one attempt
-    // could not read some of them, so report a loss.
+    // An interrupted attempt may have published the ranges already. If its ranges differ from this attempt's,
+    // one of the attempts could not read some, so report a loss.
     if (!(await this.#archive.publishUnlessTaken(authenticator, this.#skippedFacts()))) {
       const name = rangesName(this.#name);
       const earlier = await openArchive<ContentSummary>(this.#repository, name).catch(ignoreDamage);
@@ -170,8 +177,8 @@ export class ContentWriter {
 
   async #addRow(raw: CopiedRow): Promise<void> {
     const row = `${raw.table} ${raw.id}`;
-    // This makes the recovery point incomplete, so pruning keeps the last good copy of the row and of its
-    // content.
+    // Record a damaged row as lost. That makes the recovery point incomplete, so pruning keeps the last good
+    // copy of the row and of its content.
     if (raw.isDamaged) return this.#addLost('', row);
     const table = this.#source.tableNamed(raw.table);
     if (table.files === 'none') return;
@@ -268,7 +275,8 @@ export class ContentWriter {
     while (this.#files.length > 0) {
       const files = this.#files.splice(0, COPIES_AT_ONCE);
       const outcomes = await Promise.all(files.map((file) => this.#copyFile(file)));
-      // Each file claims space while it is looked at, even if the repository has it already.
+      // Retry the skipped files one at a time. The other files of the group claimed space while they were
+      // checked, even if the repository had them already.
       if (outcomes.some((outcome) => outcome !== 'skipped'))
         for (const [i, file] of files.entries())
           if (outcomes[i] === 'skipped') outcomes[i] = await this.#copyFile(file);
@@ -294,9 +302,9 @@ export class ContentWriter {
   }
 
   /**
-   * Copies a bundle of the log's Merkle tree. An old log has gigabytes of bundles, so the repository's
-   * process reads and checks their files itself. Only a damaged bundle, which must be rebuilt, or one in the
-   * nodes' database passes through this process.
+   * Copies a bundle, a file with hashes of the audit log's Merkle tree. An old log has gigabytes of bundles,
+   * so the repository's process reads and checks their files itself. Only a damaged bundle, which must be
+   * rebuilt, or one in the nodes' database passes through this process.
    */
   async #copyBundle(ref: FileRef, row: string, bundle: Bundle): Promise<void> {
     const { data, deployment, tiles } = this.#source;
@@ -315,8 +323,8 @@ export class ContentWriter {
   }
 
   /**
-   * Copies a volume capture. Blocks are named by their hashes, so each is copied once, however many captures
-   * have it.
+   * Copies a capture, the frozen image of a volume. Blocks are named by their hashes, so each is copied once,
+   * however many captures have it.
    */
   async #copyCapture(capture: Capture): Promise<void> {
     const repository = this.#repository;

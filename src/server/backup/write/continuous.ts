@@ -1,12 +1,13 @@
 /**
- * Keeps a repository up to date, and decides how long calls and removals wait for it.
+ * Keeps a backup repository up to date, and decides how long calls and removals wait for it.
  *
- * A timer starts recovery points, captures of volumes and maintenance. A call that must be backed up before
- * it is answered starts a point at once with `save`, and concurrent calls share that point.
+ * A timer starts recovery points, captures (frozen copies) of volumes, and maintenance. A call that must be
+ * backed up before it is answered starts a point at once with `save`, and concurrent calls share that point.
  *
  * A repository can fail or hang, and that must not stop the server. So a wait ends after a few seconds
  * without progress, or at its deadline (deadlines.ts). No call waits while the repository is down. A failure
- * ends the session (session.ts). The timer then opens a new one, which catches up.
+ * ends the session, which is the open repository with its cached state (session.ts). The timer then opens a
+ * new one, which catches up.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
@@ -38,32 +39,36 @@ const POINT_EVERY_MS = 5000;
 const MAINTAIN_EVERY_MS = 600_000;
 const RETRY_MS = 1000;
 /**
- * How long a start waits for the comparison with the repository. After that it serves a state that may be
- * outdated, so it waits longer than a call does.
+ * How long startup waits for the comparison with the repository. After that the server serves a state that
+ * may be outdated, so startup waits longer than a call does.
  */
 const START_WAIT_MS = 300_000;
 const POLL_MS = 250;
 
 /**
- * After a failover of the database, or damage to the last recovery point, the next session can continue at
- * once.
+ * Whether the next session can continue at once, as it can after a failover of the database, or damage to the
+ * last recovery point.
  */
 const isTransient = (error: unknown): boolean => isDatabaseDown(error) || error instanceof FileDamage;
 
-/** The `Backup` of the process that writes the repository: a single server, or the leader of a cluster. */
+/**
+ * The `Backup` of the process that writes the repository: a single server, or the leader of a
+ * high-availability cluster.
+ */
 export class ContinuousBackup implements Backup {
   readonly #parts: ContinuousParts;
   readonly #child: CallProcess;
   readonly #damage: KnownDamage;
   readonly #maintenance = new TaskQueue();
   readonly #writePoint = coalesceRuns(() => this.#write());
+  /** The changes whose callers stopped waiting before they were backed up. */
   readonly #late = new LateChanges();
   #pointsBegun = 0n;
   #abort = new AbortController();
   #opening: Promise<BackupSession> | undefined;
   #session: BackupSession | undefined;
   #stopPolling: (() => void) | undefined;
-  /** No session opens until this has settled. */
+  /** The work that is freeing space in a full repository. No session opens until it has settled. */
   #freeing: Promise<unknown> | undefined;
   /** Whether the last session ended with a refused write. */
   #isFull = false;
@@ -137,8 +142,8 @@ export class ContinuousBackup implements Backup {
   }
 
   /**
-   * Writes a last recovery point, and stops. Unless the writer was drained, any content that is still pending
-   * is copied after the next start.
+   * Writes a last recovery point, and stops. Any content that is still pending is copied after the next
+   * start.
    */
   async stop(): Promise<void> {
     await Promise.race([this.save(), delay(STALL_MS, undefined, { ref: false })]);
@@ -179,15 +184,22 @@ export class ContinuousBackup implements Backup {
     return this.#wait(() => this.#use((session) => session.probe()));
   }
 
-  /** See `BackupView.isCompared`. A session opens only if the server has the newest recovery point. */
+  /**
+   * Returns whether the server has been compared with the repository, and is not behind it. A session opens
+   * only if the server has the newest recovery point.
+   */
   async isCompared(): Promise<boolean> {
     if (this.#session === undefined) await this.#wait(() => this.#open());
     return this.#session !== undefined;
   }
 
-  /** See `BackupView.mayRemove`. */
+  /**
+   * Returns whether deleted content may be removed. It first waits until pending content is copied, or the
+   * data disk is nearly full.
+   */
   async mayRemove(): Promise<boolean> {
-    // No call waits for this, and a deadline could only remove content that the backup still needs.
+    // Wait without a deadline. No call waits for this, and a deadline could only remove content that the
+    // backup still needs.
     const copied = async () => (await this.#open()).writer.copied();
     await this.#wait(copied, { needsSpace: true, limitMs: Number.POSITIVE_INFINITY });
     // If the repository has not been compared yet, this server may be outdated, and a later state may need
@@ -211,7 +223,10 @@ export class ContinuousBackup implements Backup {
     return names.map((name) => this.#damage.outcomeOf(name));
   }
 
-  /** See `BackupSession.maintain`. If the repository refuses a write, it frees space and tries again. */
+  /**
+   * Takes a snapshot if one is due, and prunes old recovery points. With `now`, only a new snapshot is kept.
+   * If the repository refuses a write, it frees space and tries again.
+   */
   maintain(now: boolean, allowsIncomplete = false): Promise<void> {
     const writePoint = (withSnapshot: boolean): Promise<void> => {
       this.#wantsSnapshot ||= withSnapshot;

@@ -3,10 +3,11 @@
  * them.
  *
  * One snapshot repairs every kind of file. It stores all rows and small objects again, so the newest recovery
- * point needs no earlier archive. It also asks for every copy that the server's rows and journal need. A copy
- * that exists is normally not checked, but one that is listed here is replaced from the server.
+ * point needs no earlier archive. It also asks for every *copy* (the file of a large object, a volume block
+ * or a part of the audit log) that the server needs. A copy that exists is normally not checked, but one that
+ * is listed here is replaced from the server.
  *
- * An instance outlasts the sessions of its process.
+ * The list lasts as long as the process, even if the repository is reopened.
  */
 
 import { JOURNAL_FOLDER } from '../../../base/files/data-files.ts';
@@ -20,7 +21,7 @@ import type { BackupSource } from './source.ts';
 const isCopy = (name: string): boolean => name.startsWith('files/');
 const isLogFile = (name: string): boolean => name.startsWith(`${JOURNAL_FOLDER}+`, 'files/00/'.length);
 
-/** How far the chain of recovery points has been read back (chain.ts). */
+/** How far the chain (the last snapshot, and the recovery points after it) has been read back: chain.ts. */
 export interface CheckedChain {
   /** The id of the snapshot that it begins with. */
   readonly snapshot: string;
@@ -41,8 +42,8 @@ export class KnownDamage {
   /** The files that wait for a snapshot. */
   readonly #due = new Set<string>();
   /**
-   * The files that are still damaged. One that only earlier recovery points need now may be needed again
-   * later.
+   * The files that are still damaged. They stay listed even if only earlier recovery points need them now,
+   * because they may be needed again later.
    */
   readonly #damaged = new Map<string, 'superseded' | 'lost'>();
 
@@ -76,21 +77,28 @@ export class KnownDamage {
     return this.due.some((name) => /^(?:points|snapshots)\//.test(name) && !precedes(name, snapshot));
   }
 
-  /** Reports as settled the files that neither this snapshot nor the recovery points after it need. */
+  /**
+   * Reports the outcome for the damaged files that neither this snapshot nor the recovery points after it
+   * need.
+   */
   settleBefore(snapshot: RecoveryPoint | undefined): void {
     this.settle(this.due.filter((name) => !isCopy(name) && precedes(name, snapshot)));
   }
 
-  /** Reports files that were due when a snapshot began, once it has all its content. */
+  /**
+   * Reports the outcome for files that were due when a snapshot began. Call it once that snapshot has all its
+   * content.
+   */
   settle(names: readonly string[]): void {
     for (const name of names)
       if (this.#due.delete(name)) this.#source.report({ kind: 'file', ...this.outcomeOf(name) });
   }
 
   /**
-   * Wraps the access, so that a damaged copy counts as absent, and a new copy replaces it. A log file is
-   * never lost, because a snapshot fails unless it has all entries. The new file for those entries has
-   * another name if a restore has packed them into other blocks, and the old one is then superseded.
+   * Wraps the access, so that a damaged copy counts as absent, and a new copy replaces it. A file of the
+   * audit log is never lost, because a snapshot fails unless it has all entries. The new file for those
+   * entries has another name if a restore has packed them into other blocks, and the old one is then
+   * superseded.
    */
   guard(access: RepositoryAccess): RepositoryAccess {
     return {

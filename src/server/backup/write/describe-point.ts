@@ -1,6 +1,6 @@
 /**
- * Builds the summary of a new recovery point from a read snapshot of the database, and detects points that
- * would add nothing to the previous one.
+ * Builds the summary of a new recovery point from a read snapshot (a consistent view) of the database, and
+ * detects points that would add nothing to the previous one.
  */
 
 import { randomUUID } from '../../../base/crypto/random.ts';
@@ -8,7 +8,9 @@ import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { type BackupSource, findTable, type Instant } from './source.ts';
 
+/** An idle server still writes a recovery point after this time. */
 const IDLE_MS = 60_000;
+/** With this many changes or more, a server does not count as idle. */
 const IDLE_CHANGES = 1000;
 
 /**
@@ -24,6 +26,7 @@ export function describeInstant(
   const { sealGeneration: seal } = domain.inForce;
   const { schema, position } = readSnapshot;
   const folder = deployment.pointFolder(data);
+  // A point can consist of changes only if the database still lists every change since the previous point.
   const hasChanges =
     before?.schema === schema &&
     BigInt(before.position) >= BigInt(readSnapshot.feedStart) &&

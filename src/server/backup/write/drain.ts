@@ -1,6 +1,6 @@
 /**
- * Drains the continuous backup for a clean stop or a hand-over: captures the volumes, copies all pending
- * content, and writes a recovery point that lacks nothing.
+ * Completes the continuous backup for a clean stop, or for a hand-over to a successor: takes frozen copies
+ * (captures) of the volumes, copies all pending content, and writes a recovery point that lacks nothing.
  */
 
 import { assertDefined } from '../../../base/ids.ts';
@@ -11,11 +11,11 @@ import type { BackupWriter } from './backup.ts';
 import type { BackupSession } from './session.ts';
 
 export interface DrainParts {
-  /** Returns the last session that was opened. */
+  /** Returns the last session (the open repository) that was opened. */
   session(): BackupSession | undefined;
   /** Returns the current session. After a failure, it opens another. */
   open(): Promise<BackupSession>;
-  /** See `Term.run`. */
+  /** Runs `work` as work of the leader, so that its commits fail once this node no longer leads. */
   run<T>(work: () => Promise<T>): Promise<T>;
   writePoint(last?: { readonly isFinal: boolean }): Promise<void>;
 }

@@ -24,9 +24,11 @@ export class LocalBacklog implements Backlog {
   readonly store: Store;
   readonly keys = new Map<string, UnsavedKey>();
   /**
-   * The number of commits to `sync` tables. It starts at 1, because the last run may have left some unsaved.
+   * The number of commits to the tables that are backed up synchronously. It starts at 1, because the
+   * previous run of the server may have left some commits unsaved.
    */
   #commits = 1;
+  /** The value of `#commits` that the newest recovery point covers. */
   #saved = 0;
   /** Writes `keys` to a file, so that the material stays unusable after a restart during an outage. */
   readonly #storeKeys: () => Promise<void>;
@@ -75,7 +77,10 @@ export class LocalBacklog implements Backlog {
     return new ContinuousBackup({ ...parts, beforeReadSnapshot: () => this.#beforeReadSnapshot() });
   }
 
-  /** See `ContinuousParts.beforeReadSnapshot`. */
+  /**
+   * Called before the database is read for a recovery point. Returns the function that removes what the point
+   * covers from the backlog, once the point is durable.
+   */
   #beforeReadSnapshot(): (point: RecoveryPoint) => Promise<void> {
     const commits = this.#commits;
     return async ({ staleClusters }) => {

@@ -1,9 +1,9 @@
 /**
  * Copies the audit log's blocks into a repository, without decompressing them.
  *
- * A recovery point has the blocks that were numbered since the point before. A snapshot must outlive those
- * points, so it names log files that hold the whole journal. It shares them with the snapshot before it, and
- * adds files only for later entries.
+ * A recovery point has the blocks (runs of consecutive entries) that were written since the previous point. A
+ * snapshot must outlive those points, so it names log files that hold the whole audit log. It shares them
+ * with the snapshot before it, and adds files only for later entries.
  *
  * The name of a log file contains the hash of its content. A lost server and its successor have different
  * events at the same indexes, and so neither can ever use a file of the other by mistake.
@@ -37,7 +37,7 @@ export interface ReadSnapshotParts {
   readonly authenticator: LogAuthenticator;
 }
 
-/** Opens a read snapshot of the rows and the journal, both at the same instant. */
+/** Opens a consistent view (a read snapshot) of the database and the audit log, both at the same instant. */
 export async function snapshotInstant({
   store,
   journal,
@@ -67,8 +67,8 @@ export async function snapshotInstant({
 }
 
 /**
- * Yields the blocks of a range of entries. Numbered entries never change, so they need not be read from the
- * read snapshot.
+ * Yields the blocks of a range of entries. Entries never change once they have an index, so they need not be
+ * read from the read snapshot.
  */
 async function* readBlocks(
   journal: ReadSnapshotParts['journal'],
@@ -97,7 +97,7 @@ export async function writeBlocks(archive: ArchiveWriter, instant: Instant, from
   for await (const frame of instant.frames(from, instant.extent.size)) await archive.add(['block'], frame);
 }
 
-/** Makes sure that log files hold the whole journal of an instant, and returns their paths in order. */
+/** Makes sure that log files hold the whole audit log as of `instant`, and returns their paths in order. */
 export async function writeLogFiles(
   repository: RepositoryAccess,
   source: BackupSource,
@@ -119,9 +119,9 @@ export async function writeLogFiles(
 }
 
 /**
- * Returns the log files of the newest snapshot. They are trusted if it is authentic, and of this journal's
- * history. Otherwise, as after a rotation of the seal, only their ranges are used: the hashes are computed
- * again, and a file that still has the right name is not written twice.
+ * Returns the log files of the newest snapshot. They are trusted if the snapshot is authentic, and its last
+ * entry is in this server's audit log. Otherwise, as after a rotation of the seal, only their ranges are
+ * used: the hashes are computed again, and a file that still has the right name is not written twice.
  */
 async function findEarlierFiles(
   repository: RepositoryAccess,
@@ -151,7 +151,7 @@ async function writeLogFile(repository: RepositoryAccess, instant: Instant, firs
   throw new BackupError('unavailable', `the audit log cannot be read from entry ${first} on`);
 }
 
-/** Returns a reader of the frames' bytes. It MUST be read in order. */
+/** Returns a function that reads the encoded blocks in chunks. The chunks MUST be read in order. */
 function chunksOf(frames: AsyncIterator<Buffer>): ReadChunk {
   let rest = Buffer.alloc(0);
   return async () => {

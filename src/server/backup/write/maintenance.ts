@@ -1,6 +1,10 @@
 /**
  * Maintains a backup repository: repairs damage, takes the snapshots that are due, prunes old recovery
  * points, and frees space if the repository is full.
+ *
+ * The *chain* is the last snapshot with the recovery points after it. The *reserve* is the repository's last
+ * free space, which is kept for keys and permissions. Content that does not fit outside the reserve is
+ * skipped, and is called the *shortfall*.
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
@@ -32,13 +36,13 @@ import type { RecoveryPointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
 import { removeSuperseded, type SupersededOptions } from './superseded.ts';
 
-/** What a session (session.ts) caches about its repository. It changes as recovery points are written. */
+/** What is cached about an open repository (session.ts). It changes as recovery points are written. */
 export interface SessionState {
   snapshots: readonly KnownSnapshot[];
   /** Whether content could not be copied since the last snapshot began. */
   hasLostContent: boolean;
   /**
-   * Set until the first snapshot of a server that has replaced another. The other may still prune the copies
+   * Set until the first snapshot of a server that has replaced another. The other may still prune the files
    * that this snapshot needs.
    */
   isSuccessor: boolean;
@@ -51,6 +55,7 @@ export interface MaintenanceParts extends ChainParts {
   readonly id: string;
   readonly source: BackupSource;
   readonly days: () => number;
+  /** The clock guard, which stops pruning after a jump of the clock. */
   readonly guard: Pick<ClockGuard, 'check'>;
   readonly pruner: Pruner;
   readonly reserve: Reserve;
@@ -71,7 +76,10 @@ const MAX_ATTEMPTS = 3;
 /** A file of 64 KiB or more is rounded up to blocks of 4 KiB, which takes at most this factor. */
 const FILE_OVERHEAD = 17 / 16;
 
-/** See `BackupSession.maintain`. */
+/**
+ * Repairs damage, takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is
+ * kept.
+ */
 export async function maintain(
   parts: MaintenanceParts,
   writePoint: WritePoint,
@@ -116,8 +124,8 @@ async function repairChain(parts: MaintenanceParts, writePoint: WritePoint): Pro
 }
 
 /**
- * Returns the time after which the next snapshot is due. One that lacks something is repeated early, but only
- * once: nothing is pruned meanwhile, so more of them would fill the repository.
+ * Returns the time after which the next snapshot is due. A snapshot that lacks something is repeated early,
+ * but only once: nothing is pruned meanwhile, so more snapshots would fill the repository.
  */
 function snapshotInterval({ state, damage }: MaintenanceParts): number {
   const [last, before] = state.snapshots.toReversed();
@@ -130,13 +138,15 @@ async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint)
   const { state, writer, damage } = parts;
   let interval = snapshotInterval(parts);
   damage.mayBeRepaired = false;
-  // A snapshot that cannot be complete would only use up the reserve.
+  // While content is being skipped, take a snapshot only if it can be complete. Any other would only use up
+  // the reserve.
   if (writer.shortfall.current) interval = (await canCatchUp(parts, true)) ? 0 : Infinity;
   const isDue = parts.source.store.damage() === undefined && isSnapshotDue(parts, interval);
   await captureVolumes(parts, writePoint, isDue);
   if (isDue) await takeSnapshot(parts, writePoint);
   const kept = await findFirstToKeep(parts);
-  // Each attempt reads a whole snapshot, and would find the same damage.
+  // Do not repeat an attempt that damage has stopped. Each attempt reads a whole snapshot, and would find the
+  // same damage.
   if (kept !== undefined && state.obstacle?.attempt !== attemptOf(parts, kept))
     await pruneBefore(parts, kept).then(() => parts.reserve.resume(), ignoreCorruption);
   if (writer.shortfall.current && (await removeExpiredContent(parts))) parts.reserve.resume();
@@ -193,7 +203,7 @@ async function makeSpaceForNewest(parts: MaintenanceParts): Promise<boolean> {
   const { state, reserve, pruner } = parts;
   const [base, newest] = [state.snapshots.findLast(isComplete), state.snapshots.at(-1)];
   if (base === undefined || newest?.skipped === undefined || newest.lost !== 0) return false;
-  // Such a bucket keeps what is removed, so no space would be freed.
+  // A bucket with versioning keeps what is removed, so no space would be freed.
   if (await pruner.repository.keepsVersions()) return false;
   const skipped = Object.values(newest.skipped).reduce((sum, bytes) => sum + bytes, 0);
   const minBytes = await reserve.missingFor(skipped * FILE_OVERHEAD + 2 * newest.size);
@@ -333,7 +343,10 @@ function isSnapshotDue({ source, state, damage }: MaintenanceParts, intervalMs: 
   );
 }
 
-/** Captures the volumes that need it, and returns those that could not be read. */
+/**
+ * Takes new captures (frozen copies) of the volumes that need one, and returns the ids of the volumes that
+ * were not captured.
+ */
 async function captureVolumes(
   { source, writer, volumes }: MaintenanceParts,
   writePoint: WritePoint,
@@ -371,12 +384,13 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
 async function findFirstToKeep(parts: PruningParts): Promise<RecoveryPoint | undefined> {
   const { id, source, days, guard, pruner, state } = parts;
   if (source.store.damage() !== undefined) return undefined;
-  // The snapshot may have taken days, and the clock guard would mistake an old reading for a clock jump.
+  // Read the clock again. The snapshot may have taken days, and the clock guard would mistake an old reading
+  // for a clock jump.
   const time = source.clock.now();
   if ((await guard.check(time)) !== undefined || needsAllPoints(parts)) return undefined;
   const first = await firstRetained(pruner.repository);
-  // Otherwise all recovery points from before a rotation of the seal would stay for as long as the last of
-  // them.
+  // Include the snapshots of earlier seals. Otherwise all recovery points from before a rotation of the seal
+  // would stay for as long as the last of them.
   const earlier = await listSnapshotsOfEarlierSeals(
     pruner.repository,
     source,
@@ -399,7 +413,8 @@ async function pruneBefore(
   allowsIncomplete = false,
 ): Promise<void> {
   const { id, source, pruner, writer, state, damage } = parts;
-  // The snapshot may be one that 0.5.0 took, and the captures of volumes are kept by a scan of their rows.
+  // Verify the database first. Version 0.5.0 did not verify its snapshots, and a scan of the database decides
+  // which captures of volumes are kept.
   await source.store.verify();
   if (!allowsIncomplete) await requireCurrentRows(source);
   await writer.checkNotReplaced();

@@ -39,10 +39,10 @@ import { capturedTimes } from '../volumes/captures.ts';
 import { RecoveryPointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
 
-/** Returns the temporary path of a backup. It is renamed only when it is complete. */
+/** Returns the temporary path of a backup. The folder is renamed only when it is complete. */
 const partialPath = ({ path, id }: BackupRecord): string => `${path}.${id}.partial`;
 
-/** The settings that limit where a snapshot is written. */
+/** The settings that limit where an on-demand backup is written. */
 export type TargetBounds = Pick<Settings, 'onDemandBackups' | 'seal'>;
 
 /** Starts on-demand backups, tracks the running one, and records the outcome of each. */
@@ -56,7 +56,7 @@ export class OnDemandBackups {
   #running: { readonly id: string; readonly child: CallProcess; readonly ended: Promise<void> } | undefined;
   #files = 0;
 
-  /** `node` is the name of this node, if it is one of several. */
+  /** `node` is the name of this node, in a high-availability cluster. */
   constructor(source: BackupSource, events: EventParts, log: Log, node?: string) {
     this.#writer = node === undefined ? undefined : { node, host: hostname() };
     this.#source = source;
@@ -64,14 +64,14 @@ export class OnDemandBackups {
     this.#log = log;
   }
 
-  /** Returns the number of whole files that a running snapshot has copied. */
+  /** Returns the number of whole files that a running backup has copied. */
   progress(id: string): number | undefined {
     return this.#running?.id === id ? this.#files : undefined;
   }
 
   /**
-   * Starts a snapshot at `path`, within `bounds`, once `commit` has stored its record. Returns undefined
-   * while another is being written.
+   * Starts a backup at `path`, within `bounds`, once `commit` has stored its record. Returns undefined while
+   * another backup is being written.
    */
   async begin(
     path: string,
@@ -100,7 +100,7 @@ export class OnDemandBackups {
     }
   }
 
-  /** Waits until the running snapshot has copied its content, or `giveUp` returns true. */
+  /** Waits until the running backup has copied its content, or `giveUp` returns true. */
   async copied(giveUp: () => boolean): Promise<void> {
     const running = this.#running;
     while (running && running === this.#running && !giveUp()) await delay(1000, undefined, { ref: false });
@@ -117,12 +117,16 @@ export class OnDemandBackups {
     await this.#dropCaptures();
   }
 
+  /**
+   * Drops the frozen copies (captures) of volumes, unless a continuous backup or a running backup other than
+   * `ended` needs them.
+   */
   async #dropCaptures(ended?: string): Promise<void> {
     const { isContinuous, rows, captures } = this.#source;
     if (isContinuous) return;
     try {
       const running = (await listBackups(rows)).filter(({ value }) => value.status === 'Running');
-      // If another node is writing a snapshot, it needs the captures, and drops them when it has finished.
+      // If another node is writing a backup, it needs the captures, and drops them when it has finished.
       if (running.every(({ id }) => id === ended)) await captures.drop();
     } catch (error) {
       this.#log.warn('captures were not dropped', { error });
@@ -179,11 +183,12 @@ export class OnDemandBackups {
     await syncFolder(dirname(path));
   }
 
+  /** Records whether a backup has completed or failed, and removes its temporary folder. */
   async #settle(record: BackupRecord, failure: string): Promise<void> {
     const { rows, clock } = this.#source;
     const { id, path, created } = record;
     const isComplete = (await backupIdAt(path)) === id;
-    // The setting on-demand-backups may have named another folder when the snapshot began.
+    // The setting on-demand-backups may have named another folder when the backup began.
     const isOutOfReach = (await isRefusedBySandbox(partialPath(record))) || (await isRefusedBySandbox(path));
     if (!isOutOfReach && (await isFolder(partialPath(record)))) await removeRepository(partialPath(record));
     const stored = assertDefined(await getBackup(rows, id), 'record');
@@ -212,8 +217,8 @@ export class OnDemandBackups {
  * Returns the folder to create for a backup: `path` itself or, if that folder exists, a subfolder named after
  * the backup's id. Rejects with BackupError `target`.
  *
- * The caller needs no approval, so the places that it may choose are limited. A folder beside the seal, for
- * example, could take a name that a rotation needs.
+ * The caller needs no multi-party approval, so the places that it may choose are limited. A folder beside the
+ * seal, for example, could take a name that a rotation needs.
  */
 async function backupTarget(
   path: string,

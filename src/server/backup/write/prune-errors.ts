@@ -25,19 +25,20 @@ interface PruningState {
   };
 }
 
-/** See `BackupCopies.pruningStopped`. */
+/** Returns the reason why damage prevents the pruning of old recovery points, if it does. */
 export function whyPruningStopped({ source, state }: PruningState): string | undefined {
   const newest = state.snapshots.at(-1);
   if (source.store.damage() !== undefined) return CORRUPT;
   if (source.hasRefusedRows()) return REFUSED;
-  // This goes into an alert, whose readers may not be allowed to see the names of objects.
+  // Leave out the names of objects, because the text goes into an alert whose readers may not be allowed to
+  // see them.
   const lostRows = newest?.lostRows?.filter((row) => !/^(?:object|upload)/.test(row)) ?? [];
   return (newest?.lost ?? 0) > 0 ? lacking({ ...newest, lostRows }) : state.obstacle?.reason;
 }
 
 /**
- * Whether any old recovery point may have the last copy of a row. The snapshots of 0.5.0 were not verified,
- * so if every later snapshot lacks rows, they may lack those rows too.
+ * Whether any old recovery point may have the last copy of a database row. The snapshots of 0.5.0 were not
+ * verified, so if every later snapshot lacks rows, the snapshots of 0.5.0 may lack those rows too.
  */
 export function needsAllPoints({ source, state }: PruningState): boolean {
   const verdicts = state.snapshots.map(({ isVerified }) => isVerified);
@@ -45,13 +46,19 @@ export function needsAllPoints({ source, state }: PruningState): boolean {
   return source.hasRefusedRows() || (verdicts.at(-1) === false && !isFallbackVerified);
 }
 
-/** See `BackupCopies.awaitsRetry`. */
+/**
+ * Whether pruning has stopped only because the newest snapshot is incomplete, although the previous one was
+ * complete. Another snapshot may then fix it.
+ */
 export function awaitsRetry({ source, state }: PruningState): boolean {
   const [last, before] = state.snapshots.toReversed();
   return Boolean(last?.lost) && last?.isVerified !== false && !before?.lost && !source.hasRefusedRows();
 }
 
-/** See `BackupCopies.lastGoodTime`. */
+/**
+ * If the newest recovery point depends on a snapshot of a damaged database, and earlier points do not,
+ * returns the time that selects the newest of those earlier points.
+ */
 export function findLastGoodTime(snapshots: readonly KnownSnapshot[]): number | undefined {
   const good = snapshots.findLastIndex(({ isVerified }) => isVerified !== false);
   const newChain = good < 0 ? undefined : snapshots.slice(good + 1).find(({ hasChanges }) => !hasChanges);

@@ -1,6 +1,7 @@
 /**
  * Prunes a backup repository: removes the recovery points before a complete snapshot, and the files that only
- * those points need.
+ * those points need. A *copy* is a file with a large object or a volume block. A *content index* lists the
+ * copies that a recovery point needs.
  */
 
 import { assertDefined } from '../../../base/ids.ts';
@@ -36,8 +37,8 @@ const UNUSED_AT_ONCE = 10_000;
 
 export interface KnownSnapshot extends RecoveryPoint, Omit<ContentSummary, 'lost'> {
   /**
-   * The number of lost items. See `ContentSummary.lost`. A failed verification counts as one more loss.
-   * Undefined while the content is being copied.
+   * The number of rows, files and ranges that the server had lost or found damaged. A failed verification
+   * counts as one more loss. Undefined while the content is being copied.
    */
   readonly lost: number | undefined;
   /** The bytes of its rows and small objects, which a new snapshot stores again. */
@@ -98,7 +99,7 @@ export async function requireSoleWriter(
   repository: Repository,
   writer: Pick<RecoveryPointWriter, 'lastNumber'>,
 ): Promise<void> {
-  // The head is read last, because this writer may add recovery points meanwhile.
+  // Read the writer's last number after the listing, because this writer may add recovery points meanwhile.
   const end = (await listNumbered(repository, 'end')).at(-1) ?? '';
   if (end > endName(writer.lastNumber)) throw changedPoints();
 }
@@ -111,7 +112,7 @@ export class Pruner {
    */
   readonly repository: RepositoryAccess;
   /**
-   * The journal segments whose hashes were checked. Every snapshot names them again, and one check is enough.
+   * The audit log files whose hashes were checked. Every snapshot names them again, and one check is enough.
    */
   readonly #intact = new Set<string>();
   #used: Set<number> | undefined;
@@ -119,8 +120,8 @@ export class Pruner {
   readonly #scratch: string;
 
   /**
-   * `listBases` returns the ids of the server's current captures. The differential captures based on them are
-   * kept. `scratch` is the folder for temporary files.
+   * `listBases` returns the ids of the server's current captures (frozen copies of volumes). The backed-up
+   * changes that are based on those are kept. `scratch` is the folder for temporary files.
    */
   constructor(repository: RepositoryAccess, listBases: () => Promise<ReadonlySet<string>>, scratch: string) {
     this.#scratch = scratch;
@@ -151,8 +152,8 @@ export class Pruner {
     for (const name of own) await checkArchive(repository, name).catch(blameFile(name));
     for (const name of images) await readCopy(repository, name).catch(blameFile(name));
     await this.#checkCopies(kept, content);
-    // If the marker does not fit, it is tried again after each removal. Until then, the removed recovery
-    // points look like damage to a reader.
+    // The marker names the oldest retained point. If it does not fit, it is tried again after each removal.
+    // Until then, the removed recovery points look like damage to a reader.
     const mark = () => putMarker(repository, startName(kept.number));
     let isMarked = await mark();
     await repository.removePointsBefore(kept, async () => {
@@ -171,7 +172,7 @@ export class Pruner {
   }
 
   /**
-   * Checks the copies that a snapshot needs. The journal's segments are read in full, because pruning removes
+   * Checks the copies that a snapshot needs. The audit log's files are read in full, because pruning removes
    * the recovery points that have a second copy of them. Objects are only checked to exist, because reading
    * them all would take too long.
    */
@@ -186,7 +187,10 @@ export class Pruner {
         await findCopy(repository, copyName(head[1])).catch(blameFile(copyName(head[1])));
   }
 
-  /** `recent` has the fingerprints of the copies that the writer has used since its last index. */
+  /**
+   * Removes the copies that no index names. `recent` has the hashed names of the copies that the writer has
+   * used since its last index.
+   */
   async #removeUnused(
     recent: ReadonlySet<number>,
     keptIndex: string,

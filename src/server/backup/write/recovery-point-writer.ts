@@ -1,11 +1,12 @@
 /**
- * Appends recovery points to a backup repository. Each has the rows and journal entries that changed since
- * the previous recovery point. A snapshot has all of them, so that a restore need not start from the first
- * point.
+ * Appends recovery points to a backup repository. Each has the database rows and audit log entries that
+ * changed since the previous recovery point. A snapshot has all of them, so that a restore need not start
+ * from the first point.
  *
  * Calls that change keys or permissions wait for the next point, so a large object must not delay it. A point
  * therefore waits at most a second for the content that its rows name. It then lists that content as pending,
- * and the copy continues in the background. Snapshots are written there too, unless the point depends on one.
+ * and the copy continues in the background. Snapshots are written there too, unless the point cannot be
+ * restored without its own snapshot, that is, begins a new *chain*.
  *
  * After any failure the writer is discarded. The next one continues from what the repository has, as after a
  * crash.
@@ -44,16 +45,19 @@ import { isOfEarlierSeal, openAuthentic, readContentRows } from './verify-macs.t
 const CONTENT_WAIT_MS = 1000;
 /** Beyond this many rows with files, the rows are read back from the repository, to save memory. */
 const MAX_KEPT_ROWS = 50_000;
+/** How often the database is read for one recovery point, if passwords of key stores keep changing. */
 const MAX_READ_SNAPSHOTS = 5;
 
 export interface RecoveryPointWriterParts {
   readonly source: BackupSource;
   readonly repository: RepositoryAccess;
   readonly id: string;
+  /** The newest readable recovery point. */
   readonly head: Archive<RecoveryPoint> | undefined;
-  /** See `NewestPoint.damaged`. */
+  /** The names of the damaged recovery points after `head`, newest first. */
   readonly damaged?: readonly string[];
   readonly damage?: KnownDamage;
+  /** Whether this is an on-demand backup. */
   readonly isLone: boolean;
   readonly reserve?: Reserve;
   /** Records what the repository is about to hold. */
@@ -64,15 +68,19 @@ export interface RecoveryPointWriterParts {
   readonly lost?: () => void;
 }
 
-/** Writes the recovery points and snapshots of one session, and tracks the copying of their content. */
+/**
+ * Writes the recovery points and snapshots of an open repository, and tracks the copying of their content.
+ */
 export class RecoveryPointWriter {
   head: Archive<RecoveryPoint> | undefined;
+  /** Counts the content that was skipped because the repository was full. */
   readonly shortfall: SkippedContentCounter;
   readonly #parts: RecoveryPointWriterParts;
-  /** See `RecoveryPoint.pending`. */
+  /** The names of the recovery points and snapshots whose content is still being copied. */
   readonly #pending: Set<string>;
   /** Work that may still read files of the data folder. */
   readonly #work = new Set<Promise<unknown>>();
+  /** The open read snapshots (consistent views) of the database. */
   readonly #cuts = new Set<ReadSnapshot>();
   #isChainBroken: boolean;
 
@@ -164,7 +172,7 @@ export class RecoveryPointWriter {
 
   /**
    * Writes a recovery point. Resolves when the current rows are durable in the repository. Calls MUST NOT
-   * overlap. See `RecoveryPoint.isFinal`.
+   * overlap. `isFinal` marks the last point of a hand-over to a successor.
    */
   async write(withSnapshot: boolean, isFinal = false): Promise<RecoveryPoint> {
     // Register the work before taking the read snapshot. Otherwise content that the snapshot refers to could
@@ -230,9 +238,9 @@ export class RecoveryPointWriter {
   }
 
   /**
-   * Reads rows and journal at one instant, and then backs up the HSMs. In that order, the images have every
-   * key that the rows name. If a key store's password changes in between, the rows could lack the password
-   * that the images expect, so both steps are repeated.
+   * Reads the database and the audit log at one instant, and then backs up the HSMs. In that order, the HSMs'
+   * backups (images) have every key that the rows name. If a key store's password changes in between, the
+   * rows could lack the password that the images expect, so both steps are repeated.
    */
   async #readSnapshot(renew: boolean): Promise<Instant & { readonly point: RecoveryPoint }> {
     const { source, repository, id, isLone, damage } = this.#parts;
@@ -303,8 +311,8 @@ export class RecoveryPointWriter {
     if ((await repository.size(name)) === undefined) return;
     const { summary } = await openAuthentic<RecoveryPoint>(repository, name, source);
     if (summary.timeline === timeline) return;
-    // An attacker without the seal can copy a recovery point from a former repository, so that must not
-    // persist recovery mode.
+    // This error does not put the server in recovery mode permanently, because an attacker without the seal
+    // can copy a recovery point from a former repository.
     if (summary.repository !== this.#parts.id)
       throw new BackupError('behind', `${name} belongs to another repository: check --backup`);
     throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
@@ -393,7 +401,7 @@ export class RecoveryPointWriter {
   }
 
   async #release(readSnapshot: ReadSnapshot): Promise<void> {
-    // This fails only if the store is closed, which ends the read snapshot too.
+    // Ignore a failure. It means that the database is closed, which ends the read snapshot too.
     if (this.#cuts.delete(readSnapshot)) await readSnapshot.close().catch(() => undefined);
   }
 

@@ -6,8 +6,9 @@ import type { BackupSource } from './source.ts';
 const IMAGE_COPY = /^clusters\/\d{12}-backup-\w+$/;
 
 /**
- * Copies the images of HSMs on other machines for the recovery point `number`. An on-demand backup skips
- * them: those HSMs survive the loss of the server, and a tenant could not restore from it.
+ * Copies the images (backups) of HSMs on other machines for the recovery point `number`. An on-demand backup
+ * skips them: those HSMs survive the loss of the server, and a tenant could not restore from an on-demand
+ * backup.
  */
 export function takeRemoteImages(
   source: BackupSource,

@@ -11,8 +11,8 @@ export type WithRetries = <T>(work: () => Promise<T>) => Promise<T>;
 
 /**
  * Returns a function that retries work until the bucket or the volume host is back. Failing instead would
- * count as an outage of the repository, and new KMS keys would be refused. An on-demand backup does not
- * retry.
+ * count as an outage of the repository, and new KMS keys would be refused. An on-demand backup (`isLone`)
+ * does not retry.
  */
 export const createRetrier =
   (repository: Repository, isLone: boolean): WithRetries =>
@@ -21,6 +21,6 @@ export const createRetrier =
       isTransient: (error) => !isLone && (error instanceof BucketError || error instanceof VolumeError),
       pauseMs: RETRY_MS,
       isBackground: true,
-      // Stop retrying once the session has ended: any call to the repository then rejects.
+      // Stop retrying once the repository has been closed or has failed. Any call to it then rejects.
       beforeRetry: () => repository.list('end'),
     });

@@ -2,11 +2,13 @@
  * Detects a rollback, by comparing a server with the newest recovery point of its repository.
  *
  * A server whose disk was rolled back, or that another has replaced, lacks changes that the repository has.
- * If it continued to write, it would bury those changes, and revoked permissions would work again. So a
- * session opens only if the server has everything in the repository's newest point (`requireCurrentHead`).
+ * If it continued to write, it would bury those changes, and revoked permissions would work again. So the
+ * server writes only if the server has everything in the repository's newest point (`requireCurrentHead`).
  *
- * If that point is damaged, the one before it is compared. An attacker gains nothing from this, because one
- * who can damage the point can also remove it.
+ * If that point is damaged, the one before it is compared. An attacker gains nothing from this, because an
+ * attacker who can damage the point can also remove it.
+ *
+ * A *timeline* is a server's history since its last restore.
  */
 
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
@@ -38,8 +40,8 @@ export interface SessionParts extends RepositoryPlace {
   readonly days: () => number;
   readonly guard: Pick<ClockGuard, 'check'>;
   /**
-   * Returns the hash of the recovery point that this server was restored from, if it was promoted as up to
-   * date.
+   * Returns the hash of the recovery point that this server was restored from, if the operator has declared
+   * that the old server stopped there.
    */
   readonly continues: () => string | undefined;
 }
@@ -98,7 +100,7 @@ export async function readHead(repository: Repository, source: BackupSource) {
       'its recovery points were removed, or are all damaged: use a new repository',
     );
   // The recovery point cannot be authenticated, because the key of its MAC is gone. That is safe: the next
-  // point is a snapshot, and uses only this one's number and hash.
+  // point is a snapshot, and uses only this point's number and hash.
   if (isOfEarlierSeal(head.summary, source)) return { id: await storedId(), head, damaged };
   await requireAuthentic(head, source).catch(async (error: unknown) => {
     const { name } = head;
@@ -134,7 +136,10 @@ async function awaitsNewSeal(id: string, { rows, domain }: BackupSource): Promis
   return record !== undefined && (record.value.seal ?? 1) < sealGeneration;
 }
 
-/** Whether this server once had the state of the recovery point, or has recorded a gap for it. */
+/**
+ * Whether this server once had the state of the recovery point, or has recorded that a failover lost that
+ * state.
+ */
 async function isInOwnHistory(
   repository: Repository,
   head: Archive<RecoveryPoint>,
@@ -148,8 +153,8 @@ async function isInOwnHistory(
 }
 
 /**
- * Whether a store at this position, with this journal, has everything that a recovery point of its timeline
- * has.
+ * Whether a database at `position` in its list of changes, with the audit log `log`, has everything that a
+ * recovery point of its timeline has.
  */
 export async function hasPoint(
   repository: Repository,
@@ -160,8 +165,8 @@ export async function hasPoint(
   const { size, lastEvent } = point.summary.journal;
   if (BigInt(point.summary.position) > BigInt(position)) return false;
   if (size <= log.first) return true;
-  // An old copy of the store may have grown to the same size with other events. If the recovery point's
-  // records are damaged, only its summary is compared.
+  // Compare the events' ids, because an old copy of the database may have grown to the same size with other
+  // events. If the recovery point's records are damaged, only its summary is compared.
   const missing = new Set(await unnumberedOf(repository, point).catch(ignoreDamage));
   for (const { id } of log.unnumbered ?? []) missing.delete(id);
   for await (const { id, index } of log.read(size - 1)) {
@@ -172,6 +177,7 @@ export async function hasPoint(
   return false;
 }
 
+/** Returns the ids of the recovery point's events that had no index in the audit log yet. */
 async function unnumberedOf(
   repository: Repository,
   point: Archive<RecoveryPoint>,

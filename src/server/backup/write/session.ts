@@ -50,7 +50,9 @@ export interface BackupSession {
   canCatchUp(): Promise<boolean>;
 }
 
-/** Opens a session. Rejects like `requireCurrentHead`. */
+/**
+ * Opens a session. Rejects with BackupError `behind` if the repository has changes that this server lacks.
+ */
 export async function openSession(
   parts: SessionParts,
   access: RepositoryAccess,
@@ -63,7 +65,8 @@ export async function openSession(
   const { repository } = pruner;
   const { id, head, damaged } = await requireCurrentHead(repository, parts);
   for (const name of damaged) damage.add(name);
-  // A recovery point that has been lost is written again, with another hash.
+  // Forget how far the recovery points were verified if one of them has been lost, because it is written
+  // again with another hash.
   if ((damage.checked?.number ?? 0) > (head?.summary.number ?? 0)) damage.checked = undefined;
   await repository.removeUploads();
   const state: SessionState = {
@@ -120,8 +123,8 @@ export async function openSession(
 }
 
 /**
- * Returns the bytes that bulk work may add. It leaves space for two snapshots, as `canCatchUp` does. A bucket
- * does not report its free space.
+ * Returns the bytes that re-encryptions and migrations may add. It leaves space for two snapshots, as
+ * `canCatchUp` does. A bucket does not report its free space, so it has no limit.
  */
 async function measureForBulkWork({ writer, pruner, state, isInBucket }: MaintenanceParts): Promise<number> {
   await writer.copied();
@@ -153,7 +156,7 @@ function describeSession(parts: MaintenanceParts): BackupState {
   };
 }
 
-/** Like `freeSpace`, for a repository that is too full for a session. No session may be open meanwhile. */
+/** Removes what it can from a repository that is too full for a session. No session may be open meanwhile. */
 export async function freeFullRepository(
   parts: SessionParts,
   access: RepositoryAccess,
@@ -249,7 +252,8 @@ function trackVolumes(
     hasShortfall: () => writer.shortfall.current !== undefined,
     copied: () => writer.copied(),
     async remove(names) {
-      // Pruning removes them instead, because `rereadRemovals` must not overlap with a removal.
+      // A server that has just replaced another leaves these files to pruning, because its `rereadRemovals`
+      // must not overlap with a removal.
       if (state.isSuccessor) return;
       await repository.removeCopies(names, {
         requireSoleWriter: () => requireSoleWriter(repository, writer),

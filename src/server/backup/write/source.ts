@@ -1,6 +1,6 @@
 /**
  * Defines `BackupSource`, the parts of a running server that a backup reads, and writes the rows of a read
- * snapshot to an archive.
+ * snapshot (a consistent view of the database) to an archive.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -23,9 +23,11 @@ import { markDamaged } from './check-rows.ts';
 
 export interface BackupSource extends Tables {
   readonly data: string;
+  /** The name of the node that began the audit log. */
   readonly node: string;
-  /** See `RecoveryPoint.writer`. */
+  /** The name of this node. */
   readonly writer: string;
+  /** The version of Lockholm. */
   readonly lockholm: string;
   readonly clock: Clock;
   readonly store: Store;
@@ -33,9 +35,12 @@ export interface BackupSource extends Tables {
   readonly journal: ServerJournal;
   readonly readSnapshot: () => Promise<Instant>;
   readonly authenticator: RowAuthenticator;
+  /** The domain state, which lists the keys that encrypt all stored key material. */
   readonly domain: Pick<Domain, 'inForce'>;
   readonly clusters: Pick<ClusterImages, 'take' | 'takeRemote'>;
+  /** The frozen copies of volumes and EBS snapshots. */
   readonly captures: Captures;
+  /** The stored hashes of the audit log's Merkle tree. */
   readonly tiles: Pick<Tiles, 'readBundle'>;
   /** Where the content of objects is, unless it is in the data folder. */
   readonly bucket?: Pick<ContentBucket, 'locate'> | undefined;
@@ -45,14 +50,15 @@ export interface BackupSource extends Tables {
    * written.
    */
   readonly isContinuous: boolean;
-  /** See `ServiceContent.listedFiles`. */
+  /** Returns the files that a row names indirectly, such as the parts of a multipart object. */
   readonly listedFiles: (table: Table<object>, row: Stored<object>) => Promise<readonly FileRef[]>;
   /** Counts the commits that changed the password of a key store. */
   readonly passwordChanges: () => number;
-  /** See `RecoveryPoint.timeline`. */
+  /** Returns the id of the server's last restore, or the empty string if there was none. */
   readonly timeline: () => string;
   /**
-   * Whether a row contradicts the journal. An old recovery point may have the only copy of its right state.
+   * Whether a row contradicts the audit log. An old recovery point may then have the only copy of its right
+   * state.
    */
   readonly hasRefusedRows: () => boolean;
   /**
@@ -71,17 +77,17 @@ export interface SealedSource {
 }
 
 /**
- * The rows and the journal at one instant. The two agree: the rows have the change of every entry, and every
- * change has its event, either in the journal or among the unnumbered events. The journal can still be read
- * after the read snapshot is closed.
+ * The database rows and the audit log at one instant. The two agree: the rows have the change of every entry,
+ * and every change has its event, either in the log or among the `unnumbered` events, which have no index
+ * yet. The log can still be read after the read snapshot is closed.
  */
 export interface Instant {
   readonly readSnapshot: ReadSnapshot;
   readonly unnumbered: readonly EncodedEvent[];
   readonly extent: RecoveryPoint['journal'];
-  /** The first index of each segment of the journal. */
+  /** The first index of each segment, a part of the audit log that expires as a whole. */
   readonly segments: ReadonlySet<number>;
-  /** Yields the encoded frames of a range of entries. `end` is exclusive. */
+  /** Yields the encoded blocks of a range of audit log entries. `end` is exclusive. */
   frames(from: number, end: number): AsyncGenerator<Buffer>;
 }
 
@@ -114,9 +120,9 @@ export async function writeRows(
 
 /**
  * Whether a row belongs in the backup. A changed row that cannot be read (`ReadSnapshot.next`) is stored as
- * damaged if it names content, so that a restore reports the loss. Any other keeps its last state in the
- * backup, because a start may need it. If authorization depends on that row, the restored journal shows that
- * the state is old.
+ * damaged if it names content, so that a restore reports the loss. Any other unreadable row keeps its last
+ * state in the backup, because startup may need it. If authorization depends on that row, the restored audit
+ * log shows that the state is old.
  */
 function isCopied({ version, content, mac }: Row, table: Table<object> | undefined): boolean {
   const isUnreadable = version > 0 && content.length === 0 && mac.length === 0;

@@ -1,8 +1,8 @@
 /**
  * Frees space in a full backup repository without taking a new snapshot, which would need space itself. It
  * removes the objects that were overwritten or deleted before some recovery point. That point and all later
- * ones keep their content. Earlier points keep their rows, and are incomplete until a snapshot allows them to
- * be pruned.
+ * ones keep their content. Earlier points keep their database rows, and are incomplete until a snapshot
+ * allows them to be pruned.
  */
 
 import { hash } from 'node:crypto';
@@ -31,6 +31,10 @@ import { putMarker } from '../repository/reserve.ts';
 import { type BackupSource, findTable } from './source.ts';
 import { openAuthentic } from './verify-macs.ts';
 
+/**
+ * Returns a short hash that identifies a piece of content by its file and offset. The offset of a whole file
+ * is -1.
+ */
 const placeOf = (path: string, offset: number): string => fingerprintOf(`${path} ${offset}`).toString(36);
 
 /**
@@ -54,10 +58,11 @@ async function followPoints(
   let { time } = snapshot;
   for (;;) {
     for await (const [head, body] of readRecords(repository, archive)) {
-      // A damaged row may still name what its last good state named.
+      // Skip damaged rows, so that the content of their last good state is kept.
       if (head[0] !== 'row' || head[5] === 'damaged') continue;
       const files = findTable(source, head[1])?.files ?? 'none';
       if (files === 'none') continue;
+      // `head[3]` is the row's version, and 0 means that the row was deleted.
       const refs = head[3] === 0 ? [] : files.of(decodeRow<object>(rowOfRecord(head, body)).value);
       const places = refs.map((ref) => placeOf(ref.path, offsetOf(ref)));
       await states.add(hash('sha256', `${head[1]} ${head[2]}`, 'base64'), [states.size, ...places].join(' '));
@@ -112,7 +117,8 @@ export async function removeSuperseded(
   for await (const name of superseded()) {
     if (!hasBegun) {
       await requireSoleWriter();
-      // The marker should precede the removals. If it does not fit, it is tried again after each of them.
+      // The marker file tells readers that earlier points are incomplete, so it should precede the removals.
+      // If it does not fit, it is tried again after each of them.
       isMarked = await mark();
       hasBegun = true;
     }
@@ -137,8 +143,8 @@ async function hasBytes(
 }
 
 /**
- * Yields the copies of objects and the archives of ranges that only the recovery points before `number` need.
- * It reads the repository before it yields the first.
+ * Yields the copies of large objects and the archives of small objects (ranges) that only the recovery points
+ * before `number` need. It reads the repository before it yields the first name.
  */
 async function* findSuperseded(
   repository: RepositoryAccess,

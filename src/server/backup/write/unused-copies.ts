@@ -1,6 +1,7 @@
 /**
- * Finds the files in a backup repository that no content index refers to, so that pruning can remove them. It
- * uses temporary files, so that its memory does not grow with the size of the repository.
+ * Finds the content files (copies) in a backup repository that no recovery point or snapshot refers to, so
+ * that pruning can remove them. It uses temporary files, so that its memory does not grow with the size of
+ * the repository.
  */
 
 import { hash } from 'node:crypto';
@@ -28,7 +29,7 @@ export async function* unusedCopies(
   let remaining = new SpilledPairs(folder);
   let keys = new SpillFile(folder);
   try {
-    // No writer makes a name with a line feed.
+    // Skip names with a line feed, which the temporary files cannot hold. No writer creates such a name.
     for await (const name of stored)
       if (!name.includes('\n')) await remaining.add(keyOf(withoutAlias(name)), name);
     for await (const name of used) {

@@ -1,4 +1,6 @@
-/** Checks the MACs of what a running server reads back from its repository, which may have been forged. */
+/**
+ * Checks the MACs of what a running server reads back from its backup repository, which may have been forged.
+ */
 import type { Row } from '../../platform/database/contract.ts';
 import { provesRotation } from '../../rotation/rotation-record.ts';
 import { BackupError, blameFile, damagedFile, ReplacedError } from '../errors.ts';
@@ -16,8 +18,8 @@ import { hasValidMacs } from './check-rows.ts';
 import { type BackupSource, findTable, type SealedSource } from './source.ts';
 
 /**
- * Reads a summary and checks its MAC. Rejects with BackupError `damaged`, or `behind` if a later seal wrote
- * it.
+ * Reads the summary of an archive (a recovery point, a snapshot or an index), and checks its MAC. Rejects
+ * with BackupError `damaged`, or with `behind` if a server with a later seal wrote it.
  */
 export async function openAuthentic<Summary>(
   repository: Repository,
@@ -53,9 +55,9 @@ export async function requireAuthentic<Summary extends Pick<RecoveryPoint, 'rota
 }
 
 /**
- * Yields the rows of an archive that may name files, and the damaged ones. The archive's hash is checked only
- * at its end, so each row's MAC is checked first. Otherwise a forged row could have any file of the data
- * folder copied. Rejects with FileDamage.
+ * Yields the database rows of an archive that may name files, and the damaged ones. The archive's hash is
+ * checked only at its end, so each row's MAC is checked first. Otherwise a forged row could have any file of
+ * the data folder copied. Rejects with FileDamage.
  */
 export async function* readContentRows(
   repository: Repository,
@@ -69,6 +71,7 @@ export async function* readContentRows(
   const page: Row[] = [];
   try {
     for await (const [head, body] of readRecords(repository, archive)) {
+      // `head[3]` is the row's version, and 0 means that the row was deleted.
       if (head[0] !== 'row' || head[3] === 0) continue;
       if (head[5] === 'damaged') yield rowOfRecord(head, body);
       else if (findTable(source, head[1])?.files !== 'none' && page.push(rowOfRecord(head, body)) === 500)

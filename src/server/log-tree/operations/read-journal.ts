@@ -17,14 +17,14 @@ const OWN_EVENT = '"name":"ReadJournal"';
 const input = structure(
   {
     /**
-     * The content of the token file in the data folder. Access to the socket is not enough, because staff
-     * have that too, and must not read the audit log.
+     * The content of the token file in the data folder. Access to the socket is not enough, because staff who
+     * only run the `lockholm` command have that too, and must not read the audit log.
      */
     Token: { type: 'string', sensitive: true },
     /** The range of entry indexes. `To` is exclusive. */
     From: count,
     To: count,
-    /** Events before this time may be left out, ms since the epoch. */
+    /** Events before this time, in milliseconds since the epoch, may be left out. */
     Since: count,
     /** If set, the call waits up to 20 seconds for an event other than a call of this operation. */
     Wait: flag,
@@ -32,17 +32,21 @@ const input = structure(
   ['To', 'Since', 'Wait'],
 );
 const output = structure({
+  /** The index of the oldest retained entry. `Size` is the index after the newest. */
   First: count,
   Size: count,
   /** The index after the last entry of this page. */
   Next: count,
-  /** The body is in base64. */
+  /** `Envelope` is the part of an event without personal data, and `Body` has the details, in base64. */
   Entries: listOf(structure({ Index: count, Envelope: text, Body: text })),
 });
 export type JournalQuery = Omit<ValueOf<typeof input>, 'Token'>;
 export type JournalPage = ValueOf<typeof output>;
 
-/** Returns a page of the journal in PostgreSQL, for the commands that otherwise read its files. */
+/**
+ * Returns a page of the audit log in PostgreSQL, for the commands that read the log's files on a single
+ * server.
+ */
 export const readJournal = (journal: BlockJournal, token: string, stopping: AbortSignal) =>
   operatorOperation({
     name: 'ReadJournal',
@@ -69,6 +73,7 @@ async function readPage(journal: BlockJournal, { From, To = Infinity, Since }: J
   const Entries: JournalPage['Entries'][number][] = [];
   let Next = Math.max(From, First, Since === undefined ? 0 : await journal.indexBefore(Since));
   let bytes = 0;
+  // Whether the page is full, or has an event other than a call of this operation.
   let isNews = false;
   for await (const entry of Next < To ? journal.read(Next) : []) {
     const { index, envelope, body } = entry;

@@ -25,8 +25,8 @@ import { bucketsByAccount, bucketTable } from '../../services/s3/index.ts';
 export const acceptedTable = settingTable.as<{ readonly time: number }>();
 export const ACCEPTED_ROW = 'rows-accepted';
 /**
- * The writes that recovery mode allows. `BeginNewLog` is included because accepting rows may need
- * cosignatures from witnesses, which may need a new log first.
+ * The writes that recovery mode allows. `BeginNewLog` is included because accepting rows may need signatures
+ * from the audit log's external witnesses, which may refuse to sign until a new log begins.
  */
 const ALLOWED_IN_RECOVERY_MODE = ['StartScrub', 'PutBackRows', 'AcceptRows', 'BeginNewLog'];
 
@@ -60,7 +60,7 @@ const TENANT_TABLES = new Set(
   ].map(({ name }) => name),
 );
 
-/** Whether this node has found rows of an account that contradict the journal. */
+/** Whether this node has found rows of an account that contradict the audit log. */
 export async function hasRefusedRows(
   freshRows: Pick<FreshRows, 'refused'>,
   rows: Rows,

@@ -1,6 +1,9 @@
 /**
- * The operator's operations on the audit log's Merkle tree: sign a checkpoint, read the tree for
- * verification, and begin a new log.
+ * The operator's operations on the audit log's Merkle tree: sign a checkpoint (the tree's size and root
+ * hash), read the tree for verification, and begin a new log.
+ *
+ * The tree's hashes are stored in *tiles* of up to 256. A *witness* is an external service that cosigns
+ * checkpoints.
  */
 
 import { count, isoTime, listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
@@ -23,13 +26,14 @@ const PAGE_TILES = 128;
 
 export const checkpointShape = structure(
   {
+    /** The name of the log. */
     Origin: text,
     Size: count,
-    /** Base64. */
+    /** The root hash, in base64. */
     Root: text,
     Signed: text,
     Key: text,
-    /** The signed note, with its cosignatures. */
+    /** The checkpoint as signed text, with its cosignatures. */
     Note: text,
     /** `Size` and `Cosigned` are of the last checkpoint that the witness cosigned. */
     Witnesses: listOf(
@@ -80,8 +84,8 @@ export const treeOperations = (
         throw new ServiceError('CheckpointFailedException', message);
       }),
   }),
-  // These two return the head and the tiles as they are, because `lockholm audit verify` does not rely on the
-  // server's checks.
+  // `ReadTree` and `ReadTiles` return the tree's record and its tiles unchecked, because `lockholm audit
+  // verify` does not rely on the server's checks.
   operatorOperation({
     name: 'ReadTree',
     input: structure({}),
@@ -89,7 +93,8 @@ export const treeOperations = (
     readOnly: true,
     audit: [],
     async run() {
-      // The log must be verifiable while the row of the rules is refused.
+      // Ignore a failure to read the rules of multi-party approval. The log must be verifiable even while
+      // their row contradicts it.
       const current = await getRules(rows).catch(() => undefined);
       return {
         Record: JSON.stringify((await readRecord(rows))?.value ?? null),
@@ -106,7 +111,7 @@ export const treeOperations = (
     async run({ Prefix, Level, Index }) {
       const Tiles: Record<string, string> = {};
       for (let index = Index; index < Index + PAGE_TILES; index += 1) {
-        // Omit a damaged tile. The command reports it as missing, and the server log names its bundle.
+        // Omit a damaged tile. The command reports it as missing, and the server log names its file.
         const hashes = await tree.tiles.read(Prefix, Level, index).catch((error: unknown) => {
           if (!(error instanceof TlogError)) throw error;
         });

@@ -9,7 +9,10 @@ import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file
 import { listIfExists } from '../../../base/files/missing-files.ts';
 import type { Queryable } from '../../platform/database/postgres/database.ts';
 
-/** A bundle's name is the hex SHA-256 of its bytes. The store does not check that. */
+/**
+ * Stores bundles by name. A bundle's name is the SHA-256 of its bytes in hexadecimal, which implementations
+ * do not check.
+ */
 export interface BundleStore {
   /** Returns a bundle's location, for messages. */
   place(name: string): string;
@@ -34,7 +37,7 @@ export function bundlesInFolder(data: string): BundleStore {
       await replaceFileDurably(join(folder, name), bytes, 0o600);
     },
     async read(name, position, size) {
-      // Commands take the name from a row that they cannot authenticate.
+      // Check the name, because CLI commands take it from a database row that they cannot authenticate.
       if (!isName(name)) return NONE;
       try {
         await using file = await open(join(folder, name));

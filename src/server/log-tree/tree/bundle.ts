@@ -1,7 +1,7 @@
 /**
  * Encodes bundles, and reads tiles from them. A tile holds up to 256 hashes of the audit log's Merkle tree.
- * Tiles start as rows, and full ones are later packed into a bundle, each with a CRC-32:
- * docs/internals/formats/log-tree.md, "Bundles".
+ * Tiles start as database rows. Full tiles are later packed into a *bundle*, an immutable file that has a
+ * *slot* for each tile with its CRC-32: docs/internals/formats/log-tree.md, "Bundles".
  */
 import { crc32 } from 'node:zlib';
 import { TlogError } from '../../../base/tlog/error.ts';
@@ -14,7 +14,10 @@ export const BUNDLE_LEAVES = TILE_WIDTH * TILE_WIDTH;
 const SLOT_BYTES = TILE_BYTES + 4;
 export const BUNDLE_BYTES = (TILE_WIDTH + 1) * SLOT_BYTES;
 
-/** Returns the tiles of a bundle in the order of their slots: 256 of leaves, then the one above them. */
+/**
+ * Returns the tiles of a bundle in the order of their slots: 256 tiles of leaf hashes, then the tile above
+ * them.
+ */
 export const tilesOfBundle = (number: number): readonly (readonly [level: number, index: number])[] => [
   ...Array.from({ length: TILE_WIDTH }, (_, slot) => [0, number * TILE_WIDTH + slot] as const),
   [1, number],
@@ -39,8 +42,8 @@ export interface TileSource {
 
 /**
  * Returns the hashes of a tile, or undefined if there is none. The checksum detects only accidental damage,
- * so the caller MUST compare them with a root, as `TileTree` does. Rejects with TlogError if the tile's
- * bundle is damaged and cannot be rebuilt.
+ * so the caller MUST compare the hashes with the tree's root, as `TileTree` does. Rejects with TlogError if
+ * the tile's bundle is damaged and cannot be rebuilt.
  */
 export async function readTile(source: TileSource, prefix: string, level: number, index: number) {
   const [number, slot] =

@@ -1,6 +1,6 @@
 /**
  * Creates a checkpoint of the audit log: signs the size and root of its Merkle tree, collects cosignatures
- * from the external witnesses, and stores the result.
+ * from the witnesses (external services that check that the log only grows), and stores the result.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { checkpointText, parseCheckpoint } from '../../../base/tlog/checkpoint.ts';
@@ -21,6 +21,7 @@ import { requestCosignature, WitnessError } from './witnesses.ts';
 
 const WITNESS_WAIT_MS = 5000;
 
+/** Returns the tree's size and root from a checkpoint's signed text (its note). */
 const headIn = ({ note }: SignedCheckpoint) => parseCheckpoint(parseNote(note).text);
 
 export const publishedOf = (
@@ -51,6 +52,7 @@ export async function signCheckpoint(
   const { signature, publicKey } = await parts.engine.call('signCheckpoint', { origin, size, root });
   const key = verifierKey('log', origin, publicKey);
   const note = `${checkpointText({ origin, size, root })}\n${signatureLine(key, signature)}`;
+  // The previous checkpoint, if the tree has not changed since. Its cosignatures are reused.
   const same = before?.note.startsWith(note) ? before : undefined;
   const kept = isFirst ? undefined : same?.note;
   const time = same?.time ?? parts.clock.now();
@@ -98,7 +100,7 @@ async function askWitness(
   } catch (error) {
     if (!(error instanceof WitnessError)) throw error;
     const { conflictingSize: other, message: problem } = error;
-    // Another node may have just sent the witness a larger tree of this log.
+    // The witness may know a larger tree without disagreeing, because another node may have just sent it one.
     const isOurs =
       other !== undefined && other > tree.size && other <= ((await readRecord(treeRows))?.value.size ?? 0);
     return {

@@ -28,10 +28,10 @@ import { getRules } from '../../platform/service/custodians/rules.ts';
 import type { LeafRun } from './leaves.ts';
 import type { TreeParts } from './parts.ts';
 
-/** The leaf hashes of each account, in order. */
+/** The hashes of each account's audit events (their leaves in the log's Merkle tree), in order. */
 export type AccountLeaves = Map<string, Buffer[]>;
 
-/** Adds the entries of a run, from the index `from` on. */
+/** Adds the hashes of consecutive entries to their accounts, from the index `from` on. */
 export function collectLeaves(
   found: AccountLeaves,
   { first, hashes, accounts }: LeafRun,
@@ -64,7 +64,7 @@ async function readJournalState(
   { journal, rows, treeRows }: TreeParts,
   record: TreeRecord,
 ): Promise<JournalState> {
-  // The expiry is recorded before `first` moves, so it is read after it.
+  // Read `first` before the record of the expiry, because that record is written before `first` moves.
   const first = Math.max(record.first, journal.first);
   const [expiry] = await treeRows.getTogether([[expiryTable, EXPIRY_ROW]]);
   return { first, rules: (await getRules(rows))?.hash ?? '', ...(expiry && { expiry: expiry.value }) };
@@ -82,6 +82,8 @@ export async function buildDigests(parts: TreeParts, record: TreeRecord, found: 
   const state =
     found.size === 0 ? {} : { start: record.digested, journal: await readJournalState(parts, record) };
   const accounts = found.entries().filter(([account]) => parseAccountId(account) !== undefined);
+  // The latest digest of each account (the end of its chain) is stored in rows, grouped by the last two
+  // digits of the account id. The tree's record has the hash of each row.
   for (const [group, members] of Map.groupBy(accounts, ([account]) => account.slice(-2))) {
     const id = `${record.prefix}/${group}`;
     const [stored] = await treeRows.getTogether([[chainsTable, id]]);

@@ -1,6 +1,9 @@
 /**
  * The commits that create and extend the audit log's Merkle tree. Each commit succeeds only if the tree's
- * head row is unchanged since it was read, so any node may make them.
+ * *head*, the database row with its size and root, is unchanged since it was read, so any node may make them.
+ *
+ * The hashes are stored in *tiles* of up to 256. A *digest* is an event with the hash of one account's
+ * events, and each account's digests form a *chain*.
  */
 import { setImmediate as turn } from 'node:timers/promises';
 import { randomUUID } from '../../../base/crypto/random.ts';
@@ -32,7 +35,7 @@ const STEP_ACCOUNTS = 2000;
 
 /**
  * Creates the tree of the current log, unless it exists. After a restore, the previous log's tree is
- * continued if it still matches the journal.
+ * continued if it still matches the audit log.
  */
 export async function beginTree(parts: TreeParts): Promise<void> {
   const stored = await readRecord(parts.treeRows);
@@ -85,7 +88,7 @@ async function canContinue(parts: TreeParts, record: TreeRecord): Promise<boolea
 /**
  * Extends the tree by one step towards the index `end`, and returns the index that it has reached. Tiles,
  * digests and digest chains are written in one commit, so a crash neither loses nor repeats a digest. Rejects
- * with TlogError if the journal contradicts the tree.
+ * with TlogError if the audit log contradicts the tree.
  */
 export async function extendTree(parts: TreeParts, current: CurrentTree, end: number, hasDigests: boolean) {
   const { stored, tree } = current;
@@ -131,7 +134,7 @@ function requireEntries({ journal }: TreeParts, { size }: TileTree): void {
     throw new TlogError('mismatch', `the audit log has ${journal.size} entries, but its tree has ${size}`);
 }
 
-/** Compares the leaves that the tree has already, and returns the others. */
+/** Checks the leaves that the tree has already against `hashes`, and returns the remaining hashes. */
 async function skipKnown(tree: TileTree, { first, hashes }: LeafRun): Promise<Buffer> {
   let at = 0;
   for (let index = first; index < tree.size && at < hashes.length; index += 1, at += HASH_SIZE)

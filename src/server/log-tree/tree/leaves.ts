@@ -9,11 +9,16 @@ import type { EntryFacts } from '../../platform/audit/entry-facts.ts';
 export interface LeafRun {
   readonly first: number;
   readonly hashes: Buffer;
-  /** For each entry, the account whose digest covers it, or the empty string. */
+  /**
+   * For each entry, the account whose digest (the periodic hash of that account's events) covers it, or the
+   * empty string.
+   */
   readonly accounts: string[];
 }
 
-/** Hashing this many leaves holds up the event loop for less than a millisecond. */
+/**
+ * The maximum length of a run. Hashing this many leaves holds up the event loop for less than a millisecond.
+ */
 const RUN = 512;
 const RECENT_RUNS = 256;
 
@@ -36,8 +41,8 @@ function addLeaf(run: LeafRun, entry: JournalEntry, facts?: EntryFacts): void {
 }
 
 /**
- * Caches the leaf hashes of recent entries, and reads older ones from the journal. Hashing an entry while the
- * follower has it in memory costs far less than reading it again.
+ * Caches the leaf hashes of recent entries, and computes older ones from the stored audit log. Hashing a new
+ * entry while it is still in memory costs far less than reading it again.
  */
 export class Leaves {
   readonly #journal: Pick<Journal, 'read'>;
@@ -60,7 +65,9 @@ export class Leaves {
     addLeaf(run, entry, facts);
   };
 
-  /** Yields the leaves from `from` up to but excluding `to`. It ends early if the journal lacks an entry. */
+  /**
+   * Yields the leaves from `from` up to but excluding `to`. It ends early if the audit log lacks an entry.
+   */
   async *read(from: number, to: number): AsyncGenerator<LeafRun> {
     for (let next = from; next < to; ) {
       const recent = this.#recent.find((run) => run.first <= next && next < endOf(run));

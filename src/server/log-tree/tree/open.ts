@@ -1,4 +1,6 @@
-/** Assembles the audit log's Merkle tree from a node's store and engine, and connects it to log retention. */
+/**
+ * Assembles the audit log's Merkle tree from a node's database and engine, and connects it to log retention.
+ */
 
 import { proxiesIn } from '../../../base/net/proxy.ts';
 import type { Audit } from '../../platform/audit/open-audit.ts';
@@ -28,10 +30,14 @@ interface TreeStart extends StartContext, Pick<TreeParts, 'engine' | 'historyFil
 
 export interface OpenTree {
   readonly tree: ServerTree;
+  /** Records that old entries are about to expire. */
   readonly announceExpiry: RetentionRules['announce'];
 }
 
-/** Opens the tree. Checkpoints are signed only on demand until the caller starts `lead`. */
+/**
+ * Opens the tree. Checkpoints (the tree's signed size and root) are signed only on demand until the caller
+ * starts `tree.lead`.
+ */
 export async function openServerTree(apiProcess: TreeStart): Promise<OpenTree> {
   const { live, log, closing, store, events } = apiProcess;
   const { rows, engine, authenticator, bundles } = apiProcess;
@@ -52,7 +58,8 @@ export async function openServerTree(apiProcess: TreeStart): Promise<OpenTree> {
     report: (error) => log.warn('the tree of the log needs attention', { error }),
   });
   closing.defer(() => tree.close());
-  // Any node may be the next leader, so each remembers every head.
+  // Load the tree whenever it changes. Any node may be the next leader, so each must remember the latest tree
+  // to detect a rollback.
   closing.defer(rows.watch(treeTable, () => void tree.status()));
   return { tree, announceExpiry: (first, days) => recordExpiry({ ...events, treeRows }, first, days) };
 }

@@ -8,24 +8,31 @@ import type { EventParts } from '../../platform/service/server-event.ts';
 import type { Leaves } from './leaves.ts';
 import type { Tiles } from './tiles.ts';
 
-/** The components that the audit log's Merkle tree uses to extend itself and to sign checkpoints. */
+/**
+ * The components that the audit log's Merkle tree uses to extend itself and to sign checkpoints, which state
+ * its size and root hash.
+ */
 export interface TreeParts extends EventParts {
   readonly journal: ServerJournal;
+  /** Computes the hashes of the log's entries. */
   readonly leaves: Leaves;
+  /** Stores the tree's hashes, in tiles of up to 256. */
   readonly tiles: Tiles;
   readonly rows: Rows;
   /**
-   * The same rows as `rows`, but with a minimal cache. Tiles would fill the cache, and are seldom read twice.
+   * The same database rows as `rows`, but with a minimal cache. Tiles would fill the cache, and are seldom
+   * read twice.
    */
   readonly treeRows: Rows;
   readonly engine: Engine;
+  /** The file in the data folder that records the last signed tree. */
   readonly historyFile: HistoryFile;
   /**
    * Resolves when the backup repository has the tree, or is known to be unavailable. Waiting for this keeps a
    * checkpoint valid after a failover.
    */
   readonly backedUp?: () => Promise<unknown>;
-  /** Returns the configured witnesses. */
+  /** Returns the configured witnesses, the external services that cosign checkpoints. */
   readonly witnesses: () => readonly Witness[];
   /** The proxies through which witnesses are reached. */
   readonly proxies: Proxies;

@@ -1,10 +1,10 @@
 /**
- * Loads the audit log's Merkle tree from its rows, and detects a rollback of those rows.
+ * Loads the audit log's Merkle tree from its database rows, and detects a rollback of those rows.
  *
- * A MAC does not prove that a row is the newest version. So each node keeps the last tree head that it saw in
- * memory, and the head of the last checkpoint in its data folder. A tree that does not extend both is
- * refused, and is therefore never signed. A failover may lose a head that was not signed yet, in which case
- * the API process restarts.
+ * A MAC does not prove that a row is the newest version. So each node keeps the last *head* (the tree's size
+ * and root) that it saw in memory, and the last signed head (a checkpoint) in its data folder. A tree that
+ * does not extend both is refused, and is therefore never signed. A failover may lose a head that was not
+ * signed yet, in which case the API process restarts.
  */
 import { parseCheckpoint } from '../../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../../base/tlog/error.ts';
@@ -25,6 +25,7 @@ export interface CurrentTree {
 export const readRecord = async (rows: Rows): Promise<Stored<TreeRecord> | undefined> =>
   (await rows.getTogether([[treeTable, TREE_ROW]]))[0];
 
+/** Returns the name (origin) of the current audit log. */
 export async function currentOrigin(rows: Rows): Promise<string> {
   const { server, log } = await ensureIdentity(rows);
   return `lockholm/${server}/${log}`;
@@ -32,7 +33,7 @@ export async function currentOrigin(rows: Rows): Promise<string> {
 
 /** Loads the current tree, and verifies that it extends every head that this node has seen. */
 export class StoredTree {
-  /** The first entry that the tree still needs from the journal. */
+  /** The index of the first audit log entry that the tree still needs. */
   needed = 0;
   /** The head that was found at startup, null if there was none, or undefined before the first load. */
   atStart: TreeRecord | null | undefined;

@@ -1,13 +1,16 @@
 /**
  * Stores the tiles of the audit log's Merkle tree. A tile holds up to 256 hashes.
  *
- * If all tiles stayed in rows, every API call would permanently enlarge the database, and slow down each
- * erasure and each snapshot. So only the newest tiles are rows, which are committed together with the tree's
- * head. When 65,536 leaves are complete, their tiles move into a *bundle*: an immutable file that one small
- * row refers to.
+ * If all tiles stayed in database rows, every API call would permanently enlarge the database, and slow down
+ * each erasure of deleted data and each backup snapshot. So only the newest tiles are rows, which are
+ * committed together with the tree's head (the row with its size and root). When 65,536 leaves are complete,
+ * their tiles move into a *bundle*: an immutable file that one small row refers to.
  *
  * A bundle is durable before the commit that refers to it and deletes its tiles, so after a crash it is
  * simply written again.
+ *
+ * The *journal* is the stored audit log. A tree that begins at a later entry has *blank* leaves in place of
+ * the earlier ones.
  */
 import { hash } from 'node:crypto';
 import { assertDefined } from '../../../base/ids.ts';
@@ -68,12 +71,15 @@ export class Tiles {
     };
   }
 
-  /** See `readTile`. */
+  /**
+   * Returns the hashes of a tile, or undefined if there is none. The caller MUST compare them with the tree's
+   * root.
+   */
   read(prefix: string, level: number, index: number): Promise<Buffer | undefined> {
     return readTile(this.#source, prefix, level, index);
   }
 
-  /** Opens the tree of a record, or an earlier head of it. Rejects with TlogError. */
+  /** Opens the tree that `record` describes, or its earlier state `head`. Rejects with TlogError. */
   open(record: TreeRecord, head = headOf(record)): Promise<TileTree> {
     return TileTree.open(head, record.first, (level, index) => this.read(record.prefix, level, index));
   }
@@ -122,8 +128,8 @@ export class Tiles {
   }
 
   /**
-   * Moves the next tiles into a bundle, or else deletes some rows of an abandoned tree. Returns false if
-   * there was nothing to do. Rejects with StoreError `conflict` if the head has changed.
+   * Moves the next tiles into a bundle, or else deletes some rows of an earlier tree that is no longer used.
+   * Returns false if there was nothing to do. Rejects with StoreError `conflict` if the head has changed.
    */
   async shrinkRows(head: Stored<TreeRecord>): Promise<boolean> {
     const { rows, log } = this.#parts;
@@ -143,8 +149,8 @@ export class Tiles {
   }
 
   /**
-   * Returns the change that replaces the tiles by the bundle. Rejects with RowError if one is forged, short
-   * or missing.
+   * Returns the change that replaces the tiles by the bundle. Rejects with RowError if a tile's row is
+   * forged, short or missing.
    */
   async #writeBundle(record: TreeRecord, number: number): Promise<RowsChange> {
     const { rows } = this.#parts;

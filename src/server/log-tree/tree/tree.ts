@@ -2,6 +2,9 @@
  * Maintains the Merkle tree over the audit log, and publishes its checkpoints:
  * docs/internals/decisions/log-tree.md. A checkpoint is the tree's signed size and root, which external
  * witnesses can cosign. Later changes to the log's entries can be detected against it.
+ *
+ * The tree also writes *digests*, events with the hash of one account's events, with which a tenant can
+ * verify its own part of the log.
  */
 import { hash } from 'node:crypto';
 import { messageOf, ServiceError } from '../../../base/errors.ts';
@@ -26,13 +29,16 @@ import type { TreeParts } from './parts.ts';
 import { type CurrentTree, readRecord, StoredTree } from './stored-tree.ts';
 import type { Tiles } from './tiles.ts';
 
+/** The default time between checkpoints. */
 const INTERVAL_MS = 60_000;
+/** How often in each interval the leader checks for entries to add to the tree. */
 const TICKS = 60;
 /**
- * A failure expires after this many intervals. An outage is reported as a problem once it has lasted as long.
+ * A failure is no longer reported after this many intervals. An outage is reported as a problem only once it
+ * has lasted as long.
  */
 const FAILURE_INTERVALS = 3;
-/** Callers of `confirmed` share an attempt for this long. */
+/** How long callers of `confirmed` share one attempt to publish a checkpoint. */
 const SHARED_MS = 1000;
 /** How long a call waits for a checkpoint that it requires, and for an optional one. */
 const WAIT_MS = { needed: 25_000, optional: 2000 };
@@ -67,7 +73,10 @@ export class ServerTree implements LogTree {
     this.#intervalMs = parts.intervalMs ?? INTERVAL_MS;
   }
 
-  /** Retention MUST keep the entries from this index on. */
+  /**
+   * The index of the first entry that the tree still needs. Retention MUST keep the entries from this index
+   * on.
+   */
   get needed(): number {
     return this.#stored.needed;
   }
@@ -77,6 +86,10 @@ export class ServerTree implements LogTree {
     return record?.checkpoint && publishedOf(record, record.checkpoint);
   }
 
+  /**
+   * Returns a checkpoint that this node has recently sent to the witnesses, and publishes one if there is
+   * none.
+   */
   async confirmed(): Promise<PublishedCheckpoint> {
     const isRecent = performance.now() - (this.#signedAt ?? -Infinity) < this.#intervalMs;
     return (isRecent && !this.#failure && (await this.newest())) || this.publish(SHARED_MS);
@@ -110,7 +123,7 @@ export class ServerTree implements LogTree {
 
   /**
    * Returns the newest checkpoint and any problem. Never rejects. Calling it also makes a node that is not
-   * the leader load and remember the newest head.
+   * the leader load and remember the newest size and root of the tree.
    */
   async status(): Promise<TreeStatus> {
     const failure = this.#recentFailure();
@@ -123,8 +136,8 @@ export class ServerTree implements LogTree {
   }
 
   /**
-   * Signs a checkpoint before an approved action runs. If the custodians' rules require cosignatures, the
-   * checkpoint covers an entry that names the request.
+   * Signs a checkpoint before an action with multi-party approval runs. If the approval rules require
+   * cosignatures, the checkpoint covers an entry that names the request.
    * @throws WitnessesRequiredException if too few of the rules' witnesses cosign the checkpoint.
    */
   async beforeAction(request: string, { witnesses = [], cosignatures = 0 }: Rules): Promise<void> {
@@ -145,7 +158,7 @@ export class ServerTree implements LogTree {
 
   /**
    * The leader's background work, which publishes a checkpoint each minute. In between, it extends the tree
-   * whenever a full step of entries is pending, so that a busy server builds up no backlog.
+   * whenever enough entries for one full commit are pending, so that a busy server builds up no backlog.
    */
   readonly lead: LeaderWork = ({ signal }) => {
     const { journal, report } = this.#parts;
@@ -175,8 +188,9 @@ export class ServerTree implements LogTree {
   }
 
   /**
-   * Moves tiles into bundles, and then checks one bundle. Each bundle is a separate task in the queue, so
-   * that checkpoints continue while a backlog is processed.
+   * Moves the tree's older hashes from database rows (tiles) into files (bundles), and then checks one
+   * bundle. Each bundle is a separate task in the queue, so that checkpoints continue while a backlog is
+   * processed.
    */
   async #keepTiles(signal: AbortSignal): Promise<void> {
     const { treeRows, tiles, clock } = this.#parts;
@@ -190,7 +204,7 @@ export class ServerTree implements LogTree {
   }
 
   /**
-   * Returns when the first checkpoint of a term is due. A term of leadership may be shorter than the
+   * Returns when the first checkpoint of a new leader is due. Its term of leadership may be shorter than the
    * interval, so the interval counts from the first entry that no checkpoint covers.
    */
   async #findFirstDue(latest: number): Promise<number> {

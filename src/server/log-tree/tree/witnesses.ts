@@ -1,6 +1,6 @@
 /**
- * Asks a witness, an external service, to cosign a checkpoint of the audit log: c2sp.org/tlog-witness.
- * Replies are treated as untrusted input.
+ * Asks a witness, an external service, to cosign a checkpoint (the signed size and root of the audit log's
+ * Merkle tree): c2sp.org/tlog-witness. Replies are treated as untrusted input.
  */
 import { messageOf } from '../../../base/errors.ts';
 import { asConnectionError } from '../../../base/net/connection-error.ts';
@@ -28,7 +28,7 @@ export interface Submission {
   /** The checkpoint of `tree`, with the log's signature alone. */
   readonly note: string;
   readonly tree: Pick<TileTree, 'size' | 'proveConsistency'>;
-  /** The size that the witness is believed to have. */
+  /** The size of the tree that the witness is believed to have cosigned last. */
   readonly oldSize: number;
   /** Ends the wait for a reply. */
   readonly signal: AbortSignal;
@@ -36,8 +36,8 @@ export interface Submission {
 }
 
 /**
- * Returns a verified cosignature. Rejects with WitnessError, or with TlogError if the tree's tiles are
- * damaged.
+ * Returns a verified cosignature. Rejects with WitnessError, or with TlogError if the tree's stored hashes
+ * are damaged.
  */
 export async function requestCosignature(witness: Witness, submission: Submission): Promise<Cosignature> {
   const { note, tree } = submission;
@@ -78,7 +78,7 @@ function cosignatureIn(reply: string, note: string, { key }: Witness): Cosignatu
 
 /**
  * Returns the `fetch` with which the server reaches witnesses. Cosignatures are verified with the witness's
- * key, so every CA of the system may vouch for its address.
+ * key, so any CA in the system's trust store is accepted for the connection.
  */
 export const witnessFetch = (proxies: Proxies): Fetch =>
   createFetch({ proxies, trust: 'system' }, { maxBytes: REPLY_MAX });

@@ -1,7 +1,8 @@
 /**
- * The operator operation that recovers access to an account on a server with custodians. New root access keys
- * are then encrypted to the account's recipient, an age public key. If the owner has lost that key too, the
- * custodians can announce a new recipient.
+ * The operator operation that recovers access to an account on a server with custodians (the people who must
+ * approve sensitive operations). New root access keys are then encrypted to the account's recipient, a public
+ * key for the encryption tool age. If the owner has lost the matching private key too, the custodians can
+ * announce a new recipient.
  */
 
 import { accountId, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
@@ -57,7 +58,8 @@ export const announceRootRecipient = ({ rows, clockGuard }: Pick<OperatorParts, 
       const stored = await rows.get(recipientTable, AccountId);
       const time = await clockGuard.trustedTime(call.time);
       const account = assertDefined(parseAccountId(AccountId), 'account id');
-      // If the account objects, the recipient that was confirmed until now must stay so.
+      // Keep the recipient that the custodians have confirmed so far, because it still applies if the account
+      // objects.
       const confirmed = await findFirstRecipient(rows, account, time);
       const current = { ...(confirmed && { confirmed }), ...recipientAt(stored?.value, time) };
       const effective = call.time + NOTICE_DAYS * DAY_MS;
@@ -72,7 +74,8 @@ export const announceRootRecipient = ({ rows, clockGuard }: Pick<OperatorParts, 
 
 /**
  * Rejects for a suspended account, because it cannot object. The exception is an account that must be secured
- * before it can be resumed: that needs a new root access key, and so a recipient. Approvers get a warning.
+ * before it can be resumed: that needs a new root access key, and so a recipient. For such an account,
+ * returns a warning for the approvers.
  */
 async function checkSuspension(rows: Rows, account: Account): Promise<readonly string[]> {
   const restore = (await rows.get(restoreTable, RESTORE_ROW))?.value;
@@ -80,7 +83,8 @@ async function checkSuspension(rows: Rows, account: Account): Promise<readonly s
   const theft = await getTheft(rows);
   if (theft === undefined || Number.isFinite(accessEnded(theft, account)))
     throw validationError(`Account ${account.id} is suspended, so it could not object. Resume it first.`);
-  // One operator can restore a copy to a time at which the account was not yet secured.
+  // Require the promotion, because one operator can restore a copy to a time at which the account was not yet
+  // secured.
   if (restore?.promoted === 'no')
     throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
   return [

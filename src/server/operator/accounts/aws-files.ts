@@ -9,9 +9,9 @@ export interface ProfileKey {
 }
 
 /**
- * Returns the text if it is safe in a profile, and throws otherwise. Commands write what a server has sent.
- * With a line break, a hostile server could add `credential_process`, which makes AWS clients run a program.
- * With `$(command)`, it could run one in a shell that evaluates the output of `aws configure`.
+ * Returns the text if it is safe in a profile, and throws otherwise. CLI commands write values that a server
+ * has sent. With a line break, a hostile server could add `credential_process`, which makes AWS clients run a
+ * program. With `$(command)`, it could run one in a shell that evaluates the output of `aws configure`.
  */
 function word(text: string): string {
   if (/^[\w@+=:./[\]-]+$/.test(text)) return text;
@@ -41,8 +41,8 @@ s3 =
 
 /**
  * Formats the last line of a profile and the section that it refers to. Clients of S3 Control put the account
- * id before the host, which therefore must be a name. Returns an empty text unless the host is the address of
- * `localhost`.
+ * id before the host, which therefore must be a name. Returns an empty text unless the host is 127.0.0.1 or
+ * ::1, which it replaces with `localhost`.
  */
 export function s3ControlSection(profile: string, endpoint: string): string {
   const named = endpoint.replace(/\/\/(?:127\.0\.0\.1|\[::1\])(?=:|$)/, '//localhost');

@@ -30,6 +30,7 @@ function render({ endpoint, region, caBundle }: ClientConfig): string {
   );
 }
 
+/** Whether the file is still as Lockholm wrote it. */
 const isOurs = (text: string): boolean => {
   const first = FIRST_LINE.exec(text);
   return first !== null && digest(text.slice(first[0].length)) === first[1];

@@ -1,6 +1,7 @@
 /**
- * The operator operation that creates a root access key. On a server with custodians, it needs their
- * approval, and the key is encrypted to the account's age recipient, so that the operator never sees it.
+ * The operator operation that creates a root access key. On a server with custodians (the people who must
+ * approve sensitive operations), it needs their approval. The key is then encrypted to the account's
+ * *recipient*, a public key for the encryption tool age, so that the operator never sees it.
  */
 
 import { accountId, displayName, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
@@ -33,7 +34,10 @@ export const createAccessKey = (parts: OperatorParts) =>
       'Name',
       ...joinMemberNames,
     ]),
-    /** With custodians, the encrypted join file replaces `AccessKey`. */
+    /**
+     * With custodians, `EncryptedCredentials` replaces `AccessKey`. It is the encrypted *join file*, which
+     * has the access key and the server's endpoint and CA.
+     */
     output: structure(
       {
         AccessKey: accessKeySecret,
@@ -97,8 +101,9 @@ async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account
 }
 
 /**
- * Rejects an unconfirmed recipient after a compromise. An attacker who can act in the account can set its
- * recipient, and would then receive the new key.
+ * Rejects a recipient that the custodians have not confirmed, if the account has not been secured since a
+ * compromise. An attacker who can act in the account can set its recipient, and would then receive the new
+ * key.
  */
 async function requireConfirmedRecipient(
   rows: Rows,

@@ -1,6 +1,7 @@
 /**
- * The operator operation that creates an account. On a server with custodians, it needs their approval, and
- * the new access keys are encrypted to the owner's age recipient, so that the operator never sees them.
+ * The operator operation that creates an account. On a server with custodians (the people who must approve
+ * sensitive operations), it needs their approval. The new access keys are then encrypted to the owner's
+ * *recipient*, a public key for the encryption tool age, so that the operator never sees them.
  */
 
 import { accountId, displayName, structure, text } from '../../../base/aws/operator-shapes.ts';
@@ -27,8 +28,8 @@ import { accessKeySecret, secretOf } from './access-key-secret.ts';
 import { formatJoinFile, joinEffects, joinMemberNames, joinMembers } from './joining.ts';
 
 /**
- * Creates an account with an administrator, and access keys for it and the root. Only this response has the
- * secrets.
+ * Creates an account with an administrator user, and access keys for that user and for the account's root.
+ * Only this response has the secrets.
  */
 export const createAccount = (parts: OperatorParts) =>
   operatorOperation({
@@ -36,7 +37,7 @@ export const createAccount = (parts: OperatorParts) =>
     input: structure(
       {
         Name: displayName,
-        /** Default: a random id. */
+        /** The default is a random id. */
         AccountId: accountId,
         Recipient: ageRecipient,
         ...joinMembers,
@@ -51,7 +52,10 @@ export const createAccount = (parts: OperatorParts) =>
         AccessKey: accessKeySecret,
         Administrator: structure({ UserName: text, AccessKey: accessKeySecret }),
         JoinFile: { type: 'string', sensitive: true },
-        /** With custodians, the encrypted join file replaces both keys. */
+        /**
+         * With custodians, this replaces both access keys. It is the encrypted *join file*, which has the
+         * keys and the server's endpoint and CA.
+         */
         EncryptedCredentials: text,
       },
       ['AccessKey', 'Administrator', 'JoinFile', 'EncryptedCredentials'],

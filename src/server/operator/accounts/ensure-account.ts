@@ -1,4 +1,7 @@
-/** Creates accounts on demand, for init files and for development mode (`--dev`). */
+/**
+ * Creates accounts on demand, for init files (which list the resources to create at startup) and for
+ * development mode (`--dev`).
+ */
 
 import { type AccountId, FIRST_ACCOUNT, rootArn } from '../../../base/ids.ts';
 import { type Account, accountTable, getAccount } from '../../platform/auth/accounts.ts';
@@ -15,7 +18,7 @@ export type EnsureAccount = (id: AccountId, name?: string) => Promise<void>;
 export const ensureAccount =
   (rows: Rows, events: EventParts): EnsureAccount =>
   async (id, name = id) => {
-    // The first start creates this one, with an access key.
+    // Skip the first account, which the server's first start creates with an access key.
     if (id === FIRST_ACCOUNT || (await getAccount(rows, id)) !== undefined) return;
     const value: Account = { id, name, created: events.clock.now() };
     const change = accountTable.insert(id, value);

@@ -3,7 +3,7 @@ import { findPeopleNamed } from '../../platform/auth/person-search.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { OperatorParts } from '../parts.ts';
 
-/** Returns the ids of the SSO users who have or had a name, for a search of the audit log. */
+/** Returns the ids of the SSO users whose current or former name is `Name`, for a search of the audit log. */
 export const findPeople = ({ rows }: OperatorParts) =>
   operatorOperation({
     name: 'FindPeople',

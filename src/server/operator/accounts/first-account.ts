@@ -30,14 +30,14 @@ export interface FirstStartParts {
   readonly endpoint: string;
   /** The default Region of clients. */
   readonly region: Region;
-  /** The certificate authority that clients must trust, if it belongs to this folder. */
+  /** The file of the certificate authority that clients must trust, if the server has created its own. */
   readonly caBundle?: string | undefined;
   readonly log: Log;
 }
 
 interface FirstKey {
   readonly accessKeyId: string;
-  /** The files were written. From then on they belong to the user. */
+  /** Whether the files were written. From then on they belong to the user. */
   readonly written: boolean;
 }
 const firstKeyTable = settingTable.as<FirstKey>();
@@ -52,7 +52,8 @@ const ROW_ID = 'first-access-key';
 export async function prepareClients(parts: FirstStartParts): Promise<void> {
   const { rows, data } = parts;
   const first = await rows.get(firstKeyTable, ROW_ID);
-  // With custodians, a removed or rolled-back row must not yield a new root access key.
+  // Create no key on a server with multi-party approval (`getRules`). There, removing or rolling back this
+  // row must not yield a new root access key.
   if (first?.value.written || (await getRules(rows)) !== undefined) return keepClientConfig(parts);
   if (first === undefined) await createFirstAccount(parts);
   else if (!(await holdsKey(data, first.value.accessKeyId))) await replaceFirstKey(parts, first);
@@ -124,7 +125,10 @@ async function setAside(data: string, log: Log): Promise<void> {
   log.warn('a credentials file was there before the first access key: it is kept', { file: kept });
 }
 
-/** Whether the file has this key. It is written as a whole or not at all. */
+/**
+ * Whether the credentials file has this access key. The file is written atomically, so it then has the secret
+ * too.
+ */
 async function holdsKey(data: string, accessKeyId: string): Promise<boolean> {
   const text = await readFileIfExists(credentialsPath(data));
   return text?.split('\n').includes(`aws_access_key_id = ${accessKeyId}`) ?? false;

@@ -1,6 +1,7 @@
 /**
  * The operator operation that returns the join code of an account. A new tenant compares it with the code
- * computed from a join file (join-file.ts), to detect a file that was replaced on its way.
+ * computed from its join file, which has the account's access keys and the server's endpoint and CA
+ * (join-file.ts). That detects a file that was replaced on its way.
  */
 
 import { accountId, structure, text } from '../../../base/aws/operator-shapes.ts';
@@ -15,7 +16,8 @@ import { joinCodeOf } from './join-file.ts';
 import { type JoinInput, joinAddress, joinMembers } from './joining.ts';
 
 /**
- * Returns the verification code of the last join file (join-file.ts) that custodians approved for an account.
+ * Returns the verification code of the last join file (join-file.ts) that the custodians (the people who
+ * approve sensitive operations) approved for an account.
  *
  * Only an action that has run counts. A requester can write any account, address or CA into a request, and
  * the server finds that out only when the request is run. A code that came from the request would therefore
@@ -34,7 +36,10 @@ export const getJoinCode = (parts: OperatorParts) =>
       Recipient: text,
       Endpoint: text,
       Requester: text,
-      /** If this is false, the holder of another recipient has had access keys of the account. */
+      /**
+       * Whether the account's access keys were always encrypted to this recipient (an age public key). If
+       * not, the holder of another recipient has had access keys of the account.
+       */
       IsFirstRecipient: { type: 'boolean' },
     }),
     readOnly: true,

@@ -31,18 +31,21 @@ const output = structure({
     structure(
       {
         AccountId: accountId,
-        /** The sum of the next three, which counts towards `Limit`. */
+        /** The sum of `RowBytes`, `ContentBytes` and `VolumeBytes`. It counts towards `Limit`. */
         Bytes: count,
         RowBytes: count,
         ContentBytes: count,
-        /** The provisioned size of its volumes and snapshots. */
+        /** The provisioned size of the account's volumes and snapshots. */
         VolumeBytes: count,
         /**
-         * The blocks that it has written to them. Absent if there are none, or the volume host has not
-         * reported yet.
+         * The bytes of the blocks that the account has written to its volumes. Absent if there are none, or
+         * if the volume host has not reported yet.
          */
         BlockBytes: count,
-        /** Absent if the account has no limit, or the default that depends on the free space. */
+        /**
+         * The limit in bytes. Absent if the account has no limit, or if it has the default limit
+         * (`HasDefaultShare`), which depends on the free space.
+         */
         Limit: count,
         HasDefaultShare: flag,
         Hsms: count,
@@ -67,7 +70,7 @@ const output = structure({
 export const getStorageUsage = ({ rows, store, ledger }: OperatorParts) =>
   operatorOperation({
     name: 'GetStorageUsage',
-    /** Default: all accounts. */
+    /** Without `AccountId`, all accounts are listed. */
     input: structure({ AccountId: accountId }, ['AccountId']),
     output,
     readOnly: true,

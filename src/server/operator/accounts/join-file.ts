@@ -40,8 +40,8 @@ export const joinFileSchema = Type.Object(
 export type JoinFile = Static<typeof joinFileSchema>;
 
 /**
- * Returns the certificates of a PEM text without anything else, such as a private key. Undefined if there is
- * none, or a damaged one.
+ * Returns only the certificates of a PEM text, without anything else such as a private key. Returns undefined
+ * if there is no certificate, or if one is damaged.
  */
 export function onlyCertificates(pem: string): string | undefined {
   try {
@@ -52,9 +52,11 @@ export function onlyCertificates(pem: string): string | undefined {
 }
 
 /**
- * Returns the join code, which is a hash of the account, the recipient, the endpoint and the CA: 128 bits in
- * eight groups of hexadecimal digits. It is not secret. The requester of an account chooses its id, and so
- * could search for a collision with a shorter code. Throws if `ca` has a damaged certificate.
+ * Returns the join code, which is a hash of the account, the recipient (the owner's age public key), the
+ * endpoint and the CA: 128 bits in eight groups of hexadecimal digits. It is not secret. The owner compares
+ * it with the server's code, to detect a replaced file. The code is this long because the person who requests
+ * an account chooses its id, and could search for a collision with a shorter code. Throws if `ca` has a
+ * damaged certificate.
  */
 export function joinCodeOf(
   {

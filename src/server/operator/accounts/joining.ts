@@ -1,9 +1,11 @@
 /**
- * Builds the join file (join-file.ts) for a new account or access key.
+ * Builds the join file (join-file.ts) for a new account or access key. The file gives a tenant the access
+ * keys, the server's endpoint and CA, and the key that verifies the audit log.
  *
- * The server writes the whole file, and encrypts it if there are custodians. The person who delivers it
- * therefore cannot pair the real access keys with an endpoint, a CA or a log key of their own. The join code
- * (get-join-code.ts) keeps that person from delivering another file.
+ * The server writes the whole file, and encrypts it if there are custodians (people who must approve
+ * sensitive operations). The person who delivers it therefore cannot pair the real access keys with an
+ * endpoint, a CA or a log key of their own. The join code, a hash that the tenant compares with the server's
+ * (get-join-code.ts), keeps that person from delivering another file.
  */
 
 import { validationError } from '../../../base/errors.ts';
@@ -33,8 +35,8 @@ function requireValid({ Endpoint, CaBundle }: JoinInput): void {
 }
 
 /**
- * Returns what custodians must know about a request's endpoint and CA. Throws ValidationException if one is
- * invalid.
+ * Returns what custodians must know about a request's endpoint and CA. Throws ValidationException if either
+ * is invalid.
  */
 export function joinEffects(input: JoinInput): readonly string[] {
   requireValid(input);
@@ -47,7 +49,7 @@ export function joinEffects(input: JoinInput): readonly string[] {
   ];
 }
 
-/** Returns the endpoint and the CA of a join file. Rejects with ValidationException if one is invalid. */
+/** Returns the endpoint and the CA of a join file. Rejects with ValidationException if either is invalid. */
 export async function joinAddress({ server }: OperatorParts, input: JoinInput) {
   requireValid(input);
   const { endpoint, ca } = await server.remoteEndpoint(input.Endpoint);
@@ -63,7 +65,8 @@ export async function formatJoinFile(
 ): Promise<string> {
   const { server, tree } = parts;
   const { endpoint, ca } = await joinAddress(parts, input);
-  // A damaged tree must not keep a tenant from replacing a lost key.
+  // Omit the audit log's key if no signed checkpoint is available. Damage to the log's Merkle tree must not
+  // keep a tenant from replacing a lost access key.
   const checkpoint = (await tree.status()).checkpoint ?? (await tree.confirmed().catch(() => undefined));
   const keyOf = (key?: NewAccessKey) => key && { accessKeyId: key.accessKeyId, secretAccessKey: key.secret };
   const file = {

@@ -5,7 +5,7 @@ import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { OperatorParts } from '../parts.ts';
 
-/** Sets the limits of an account: docs/internals/decisions/ledger.md. */
+/** Sets the limits on an account's storage and on its number of HSMs: docs/internals/decisions/ledger.md. */
 export const setStorageLimit = ({ rows }: OperatorParts) =>
   operatorOperation({
     name: 'SetStorageLimit',

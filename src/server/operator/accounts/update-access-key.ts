@@ -65,8 +65,9 @@ export const updateAccessKey = (parts: OperatorParts) =>
   });
 
 /**
- * Cancels an announced recipient, to which the account may now be unable to object. The row is written in any
- * case, so that a concurrent announcement conflicts with it.
+ * Cancels the pending announcement of a new recipient, the public key to which the account's root access keys
+ * would be encrypted. With a deactivated access key, the account may be unable to object to it. The row is
+ * written even if nothing is announced, so that a concurrent announcement conflicts.
  */
 async function withdrawAnnouncement(
   { rows, clock, clockGuard }: OperatorParts,

@@ -1,6 +1,6 @@
 /**
- * Describes the custodians' rules and the settings in plain sentences, for the people who approve changes to
- * them.
+ * Describes the rules of multi-party approval and the settings in plain sentences, for the custodians, the
+ * people who approve changes to them.
  */
 
 import { hash } from 'node:crypto';
@@ -50,7 +50,7 @@ export const settingsText = (settings: JsonObject = {}): readonly string[] =>
 
 /**
  * Replaces a key file's content with its hash. An approver can compare the fingerprint with what `sha256sum`
- * prints for the issuer's own keys.
+ * prints for the identity provider's own key file.
  */
 const withFingerprint = ({ content = '', ...rest }: IssuerFile) => ({
   ...rest,

@@ -1,11 +1,13 @@
 /**
- * Enforces multi-party approval. It keeps one operator from acting alone on a server with custodians:
+ * Enforces multi-party approval. It keeps one operator from acting alone on a server with *custodians*, the
+ * people whose approval the server's *rules* require for sensitive operations:
  * docs/internals/decisions/approvals.md.
  *
  * `enforceApproval` wraps every operator operation. If the operation's declaration requires approval, the
- * call must carry a request that a quorum has signed. The request must be unused, name this operation and
- * input, and still describe what would happen. It is marked as used in the commit of the action, so it cannot
- * be used twice. The wrapper also copies the call's event to the logs of the tenants that it affects.
+ * operation is *covered*, and the call must carry a request that a quorum has signed. The signed part of a
+ * request is its *statement*. The request must be unused, name this operation and input, and still describe
+ * what would happen. It is marked as used in the commit of the action, so it cannot be used twice. The
+ * wrapper also copies the call's event to the logs of the tenants that it affects.
  */
 
 import { hash } from 'node:crypto';
@@ -39,7 +41,10 @@ import { rulesRolledBack } from '../../rotation/domain-keys/errors.ts';
 
 export interface GateParts {
   readonly rows: Rows;
-  /** Returns the serial number of the rules that is sealed in the domain state, or 0. */
+  /**
+   * Returns the serial number of the rules that is stored with the engines' encrypted keys (the domain
+   * state), where it cannot be edited. Returns 0 if there are no rules.
+   */
   readonly sealedRules: () => number;
 }
 
@@ -53,8 +58,8 @@ interface CoveredOperation extends EnforcingParts {
 }
 
 /**
- * The maximum size of an approval. The journal would truncate a larger statement and signatures, and tenants
- * could not verify them.
+ * The maximum size of an approval. The audit log would truncate a larger statement and signatures, and
+ * tenants could not verify them.
  */
 const MAX_EVIDENCE_BYTES = 26 * 1024;
 export const signedFile = { type: 'string', max: 64 * 1024 } as const;
@@ -72,7 +77,8 @@ export async function loadRules({ rows, sealedRules }: GateParts): Promise<Store
 
 /**
  * Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request.
- * If it concerns one account, it gets the input member `AccountId` too (see `Description.account`).
+ * If the operation concerns one account, it gets the input member `AccountId` too, so that the signed request
+ * names that account.
  */
 export function enforceApproval(
   declared: OperatorOperation,
@@ -86,8 +92,8 @@ export function enforceApproval(
     operation,
     coverage: operation.approval,
   };
-  // On an action for all accounts, `AccountId` would mislead approvers and fail the other tenants' log
-  // checks.
+  // Add `AccountId` only for an action on one account. On an action for all accounts, it would mislead
+  // approvers and fail the other tenants' log checks.
   const hasAccount =
     covered && isSingleAccount({ action: covered.coverage.action, operation: operation.name });
   const members = {
@@ -102,8 +108,8 @@ export function enforceApproval(
       const { Approval, ...input } = given as JsonObject;
       if (typeof Approval !== 'string')
         return covered ? runAlone(covered, input, call) : operation.run(input, call, null);
-      // Otherwise a forged request could make `lockholm custodians run` call any operation, under a harmless
-      // description.
+      // Refuse an approval for an operation that needs none. Otherwise a forged request could make `lockholm
+      // custodians run` call any operation, under a harmless description.
       if (!covered) throw refused(`${operation.name} is not run from a request.`);
       return runApproved(covered, input, Approval, call);
     },
@@ -113,7 +119,7 @@ export function enforceApproval(
 
 /**
  * Wraps an operation so that its event reaches the logs of the affected tenants. The pipeline copies an event
- * to the accounts of its resources, so a change to an account must name one.
+ * to the accounts of its resources, so a change to an account must name a resource of that account.
  */
 function withTenantLog(operation: OperatorOperation, rows: Rows): OperatorOperation {
   const log = tenantLogOf(operation.declaration);
@@ -132,6 +138,10 @@ function withTenantLog(operation: OperatorOperation, rows: Rows): OperatorOperat
   };
 }
 
+/**
+ * Runs a covered operation that has no approval. That is allowed only if the call is exempt, or if the server
+ * has no custodians.
+ */
 async function runAlone(covered: CoveredOperation, input: JsonObject, call: OperatorCall): Promise<unknown> {
   const { operation, coverage } = covered;
   if (coverage.isExempt?.(input)) return operation.run(input, call, null);
@@ -158,12 +168,13 @@ async function runApproved(
   const { statement, signatures, approvers } = approved;
   const approval = { statement, signatures, approvers };
   requireSmall(approval);
-  // New rules need their own witnesses, so that a lost witness can be replaced and a wrong one is never put
-  // in force.
+  // Use the witnesses (external services that cosign the audit log) of the new rules, if the call changes the
+  // rules. A lost witness can then be replaced, and a wrong one is never put in force.
   const rules = (await covered.coverage.newRules?.(input)) ?? assertDefined(stored, 'rules').value.rules;
   if (!covered.coverage.isUnwitnessed) await covered.tree.beforeAction(statement.id, rules);
   const noNewAccount = await copyEventTo(approved.accounts, call, covered.rows);
-  // An account whose log lacks a change of the rules would fail its check at the next approval.
+  // A change of the rules fails if an account was created meanwhile. That account's log would lack the
+  // change, and fail its check at the next approval.
   const conditions = joinChanges(expectRules(stored), covered.coverage.newRules ? noNewAccount : {});
   let isSpent = false;
   const commit = async (change: RowsChange): Promise<void> => {
@@ -180,9 +191,9 @@ async function runApproved(
 }
 
 /**
- * Whether the request was already used for this same call, which now needs no approval. That applies to a
- * promotion that was interrupted after its commit, and the operator must be able to complete it with the same
- * command.
+ * Whether the request was already used for this same call, which now needs no approval. That applies if the
+ * promotion of a restored server was interrupted after its commit, because the operator must be able to
+ * complete it with the same command.
  */
 async function isRepetition(
   { rows, operation, coverage }: CoveredOperation,
@@ -228,8 +239,8 @@ async function checkRequest(
 }
 
 /**
- * Signed requests that were refused as outdated. They stay void even if no version shows the change, as with
- * a clock that is set back.
+ * Signed requests that were refused as outdated. They stay void even if the state that they describe returns,
+ * for example because a clock is set back.
  */
 const voidTable = settingTable.as<{ readonly time: number }>();
 
@@ -249,7 +260,7 @@ const isDescribedBy = (
   (description.account === undefined || description.account === input.AccountId) &&
   state === stateOf(description, stored);
 
-/** Throws ApprovalRefusedException unless these are the sentences that were signed. */
+/** Throws ApprovalRefusedException unless `effects` are the sentences that were signed. */
 export function requireEffects(
   signed: { readonly statement: Statement } | undefined,
   effects: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * Tracks a version for the settings that await the custodians' approval, because the configuration file has
- * none. An approval request is bound to that version, and so stays void if the file is changed and then
- * changed back.
+ * Tracks a version for the settings that await multi-party approval, because the configuration file has none.
+ * An approval request is bound to that version, and so stays void if the file is changed and then changed
+ * back.
  */
 
 import { hash } from 'node:crypto';
@@ -10,7 +10,10 @@ import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { settingTable } from '../../platform/database/table.ts';
 
-/** `digest` is that of the given settings, or empty while none awaits approval. */
+/**
+ * `digest` is the hash of the settings that await approval, or empty if none do. `withdrawals` counts how
+ * often such settings were replaced.
+ */
 const heldTable = settingTable.as<{ readonly digest: string; readonly withdrawals: number }>();
 const ROW_ID = 'held-settings';
 
@@ -19,8 +22,8 @@ export const countWithdrawals = async (rows: Rows): Promise<number> =>
   (await rows.get(heldTable, ROW_ID))?.value.withdrawals ?? 0;
 
 /**
- * Records which settings await approval. Call it at each start and reload, with the given settings if any of
- * them is held back.
+ * Records which settings await approval. Call it at each start and reload, with the configured settings as
+ * `given` if any of them awaits approval.
  */
 export const recordHeldSettings = (rows: Rows, given: JsonObject | undefined): Promise<void> =>
   retryConflicts(async () => {

@@ -1,7 +1,10 @@
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { GateParts } from './gate.ts';
 
-/** The parts of the server that the operations on the custodians' rules and approved settings use. */
+/**
+ * The parts of the server that the operations on the rules of multi-party approval, and on the approved
+ * settings, use.
+ */
 export interface CustodianParts extends GateParts {
   /** Whether the data folder was created with `--dev`. */
   readonly isDev: boolean;
@@ -11,7 +14,8 @@ export interface CustodianParts extends GateParts {
    */
   givenSettings(): JsonObject;
   /**
-   * Seals the serial number of the stored rules, and puts their settings in force. Call it after each change.
+   * Stores the serial number of the current rules with the engines' encrypted keys, so that a rollback of the
+   * rules is detected, and applies the approved settings. Call it after each change.
    */
   adoptRules(): Promise<void>;
 }

@@ -22,25 +22,32 @@ import { loadRules } from './gate.ts';
 import { recordHeldSettings } from './held-settings.ts';
 import type { CustodianParts } from './parts.ts';
 
+/** The settings that need approval. */
 const guarded = settingRows.filter(({ needsApproval }) => needsApproval);
-/** This setting names a file, so its content is approved. */
+/**
+ * The setting that names the file of root certificates for enclave attestation. The custodians approve the
+ * file's content, not its path.
+ */
 const ROOTS = 'attestation-roots';
 
 export interface OpenCustodians extends CustodianParts {
-  /** Returns the names of the given settings that are not applied. */
+  /** Returns the names of the configured settings that are not applied, because they are not approved. */
   heldBack(): readonly string[];
   /** Writes an audit event that names the settings which are not applied. */
   recordHeldBack(): Promise<void>;
-  /** Sets what runs when an approval on this node has put settings in force. The approval waits for it. */
+  /**
+   * Sets a listener that runs when an approval on this node has put settings in force. The approval waits for
+   * the listener.
+   */
   onAdopted(listener: () => Promise<void>): void;
-  /** The roots in force, in PEM. Undefined stands for the default ones, and null for none. */
+  /** The attestation roots in force, in PEM. Undefined stands for the default roots, and null for none. */
   readonly attestationRoots: string | null | undefined;
 }
 
 /**
- * Replaces the settings that need approval with their approved values. It does not refuse to start, because
- * only a running server can take an approval. Rejects with DomainError if the rules were removed or rolled
- * back. `roots` are the given attestation roots in PEM.
+ * Replaces the settings that need approval with their approved values. Unapproved settings do not stop the
+ * server from starting, because only a running server can take an approval. Rejects with DomainError if the
+ * rules were removed or rolled back. `roots` are the given attestation roots in PEM.
  */
 export async function openCustodians(
   { live, log }: StartContext,
@@ -116,8 +123,8 @@ export async function openCustodians(
   }
 
   await parts.adoptRules();
-  // The approved certificates are not stored. Unless they are the default ones, no root is trusted in their
-  // place.
+  // If the configured roots are not approved, fall back on the default roots if those are the approved ones.
+  // Otherwise trust no root, because only a hash of the approved certificates is stored.
   const fallback = approved?.[ROOTS] === null ? undefined : null;
   return {
     ...parts,

@@ -2,10 +2,13 @@
  * Finds the secrets that are stored in the same place, and so would be stolen together, for the custody
  * report.
  *
- * An attacker who steals a machine gets all of its files. But a backup's disk can be taken alone, and a party
- * can be declared to read only the data folder. Such a party also gets whatever else the settings have put
- * there, such as a seal beside the backup. So this file compares the real location of each secret with those
- * places. The result contains no path, so every tenant's report can use it.
+ * An attacker who steals a machine gets all of its files. But a backup's disk can be taken alone, and the
+ * operator can declare that a person or company reads only the data folder. An attacker with such access also
+ * gets whatever else the settings have put there, such as a seal beside the backup. So this file compares the
+ * real location of each secret with those places. The result contains no path, so every tenant's report can
+ * use it.
+ *
+ * The *recovery folder* is where `lockholm init` puts copies of the secrets that a restore needs.
  */
 
 import { realpath } from 'node:fs/promises';
@@ -23,7 +26,7 @@ import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { secretFiles, settingSecrets } from './setting-files.ts';
 
-/** A file or folder, and the name of its content in `FilesTogether`. */
+/** A file or folder, and the name by which the custody report refers to its content. */
 interface Content {
   readonly path: string;
   readonly name: string;
@@ -64,12 +67,14 @@ export async function findFilesTogether(
 }
 
 /**
- * Returns the copies of the seal that can be unsealed with the disk alone. As for `doctor`, a slot's program
- * counts as being on the seal's disk unless it is declared otherwise.
+ * Returns the copies of the seal that can be unsealed with the disk alone. A *slot* is one way to unseal. As
+ * in `lockholm doctor`, a slot that runs a program counts as being on the seal's disk unless it is declared
+ * otherwise.
  */
 function sealCopies(state: SealState, { recoveryFolder, data }: Settings): readonly Content[] {
   const own = { Path: state.Path, Slots: openingSlots({ ...state, Retired: [], Copies: [] }) };
-  // The paths of a key host are on another machine, and the slots of a copy on this one are not known.
+  // With a key host, the seal's paths are on another machine. Assume that any seal in the data folder can be
+  // unsealed with a file, because its slots are not known.
   const here = state.KeyHost
     ? [{ Path: join(data, 'seal'), Slots: [{ Kind: 'file', OffDisk: false }] }]
     : [own, ...otherSeals(state)];
@@ -88,8 +93,8 @@ function sealCopies(state: SealState, { recoveryFolder, data }: Settings): reado
  */
 function filesOfSettings(settings: Settings): readonly Content[] {
   const { recoveryFolder: path } = settings;
-  // The copies remain if the root access key is handed to its owner, so either of these files shows that they
-  // exist.
+  // Either of these two files shows that the copies exist. `credentials` alone is not enough, because the
+  // copies remain if the root access key is handed to its owner.
   const inRecovery = [
     { file: 'credentials', name: RECOVERY_FOLDER },
     ...['credentials', 'lockholm.yaml'].flatMap((file) =>

@@ -13,6 +13,7 @@ interface Parts {
   readonly clock: { now(): number };
 }
 
+/** Returns the seal's generation, the time of its last rotation, and the key host that holds it, if any. */
 export async function observeSeal({ seal, rows, settings, clock }: Parts): Promise<SealObservation> {
   const { Generation: generation, KeyHost, KeyHostSince } = await seal({ call: 'describe' });
   const time = clock.now();

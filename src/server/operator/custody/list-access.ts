@@ -16,7 +16,7 @@ const output = structure({
        * An ARN, `issuer HOST`, `any account` or `anybody`. The ARN of a root stands for its whole account.
        */
       Principal: text,
-      /** The steps that the principal must take first. Empty if it has the permission itself. */
+      /** The steps that the principal must take first. Empty if the principal already has the permission. */
       Through: listOf(text),
       Conditions: listOf(text),
     }),

@@ -1,4 +1,10 @@
-/** Supplies the custody report with facts about this server's machine and backups. */
+/**
+ * Supplies the custody report with facts about this server's machine and backups.
+ *
+ * The seal has *slots*, each of which is one way to unseal it: a file, a command, a PKCS#11 token or a quorum
+ * of people. The *recovery folder* is where `lockholm init` puts copies of the seal and the credentials. An
+ * *image* is a backup of an HSM cluster.
+ */
 
 import { existsSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
@@ -50,7 +56,7 @@ export async function machineOf(
 
 /**
  * Lists the recovery folder, which is empty if its disk was removed. If only root can list it, it is assumed
- * to contain what `init` put there, which includes the seal unless that was created on a key host.
+ * to contain what `init` put there, which includes the seal unless the seal was created on a key host.
  */
 const namesInRecoveryFolder = (folder: string, { KeyHostSince }: SealState): Promise<readonly string[]> =>
   listIfExists(folder).catch(() => [...(KeyHostSince === 1 ? [] : ['seal']), 'credentials']);
@@ -72,11 +78,12 @@ function withRecoveryCopy(state: SealState): SealState {
 }
 
 /**
- * Whether a slot can unseal automatically, which is true of all but a quorum. A command or a PKCS#11 token is
- * stolen with the machine, as a file is.
+ * Whether a slot can unseal automatically, which is true of all but a quorum. A command or a PKCS#11 token
+ * can be stolen with the machine, just like a file.
  */
 const unsealsAutomatically = ({ Kind }: { readonly Kind: string }): boolean => Kind !== 'quorum';
 
+/** Describes how the seal, and any copy of it on this machine, can be unsealed. */
 async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
   const found = await Promise.all(
     [state, ...otherSeals(state)].map(({ Path }) => Path === RECOVERY_COPY || canOpen(Path)),
@@ -159,7 +166,10 @@ async function accessKeysIn(path: string): Promise<readonly string[]> {
 
 type Copy = BackupRecord & Pick<KnownBackup, 'holders'>;
 
-/** Returns the records of the backups, and of the copies that the server has not written as backups. */
+/**
+ * Returns the records of the backups, and of other copies of the data: what `lockholm recover` has replaced,
+ * and an off-site backup.
+ */
 async function listCopies(rows: Rows, data: string): Promise<readonly Copy[]> {
   const backups = (await listBackups(rows)).map(({ value }) => value);
   return [
@@ -226,7 +236,10 @@ async function describeOffSiteBackup(rows: Rows, backups: readonly BackupRecord[
 const earliestTime = async (rows: Rows, latest: number): Promise<number> =>
   (await listAccounts(rows)).reduce((first, each) => Math.min(first, each.created), latest);
 
-/** Returns the domain keys and the HSM clusters that the server has had at any time. */
+/**
+ * Returns the ids of the domain keys (which encrypt all stored key material), and the HSM clusters that the
+ * server has had at any time.
+ */
 async function allKeysAndClustersEver(rows: Rows, backups: readonly BackupRecord[]): Promise<BackupFacts> {
   const hsmImages: Record<string, boolean> = {};
   // The records also name clusters that have no row any more, and show whether the seal could ever unlock
@@ -235,7 +248,8 @@ async function allKeysAndClustersEver(rows: Rows, backups: readonly BackupRecord
     hsmImages[id] ||= sealOpens;
   for await (const { value: cluster } of scanAll(rows, clusterTable, ''))
     if (cluster.elsewhere === undefined) hsmImages[cluster.id] ||= cluster.start === 'unattended';
-  // Pruning removes the earlier ids from the records, but not their keys from the copy.
+  // Count all domain keys up to the highest. Pruning removes the earlier ids from the records, but not their
+  // keys from the copy.
   const highest = Math.max(0, ...new Set(backups.flatMap(({ holds }) => holds?.domainKeys ?? [])));
   return { domainKeys: Array.from({ length: highest }, (_, i) => i + 1), hsmImages };
 }
@@ -261,7 +275,10 @@ export async function keptBackups(rows: Rows, data: string): Promise<readonly Ba
   );
 }
 
-/** Returns the ids of the HSM backups that an existing server backup contains. A damaged one counts. */
+/**
+ * Returns the ids of the HSM backups that an existing server backup contains. An HSM backup whose row is
+ * damaged is included.
+ */
 export async function copiedHsmBackups(rows: Rows, data: string): Promise<ReadonlySet<string>> {
   const existing = (await listCopies(rows, data)).filter(
     ({ holds, deleted, provider }) => holds && (!deleted || provider !== undefined),

@@ -5,8 +5,8 @@ import { getRules } from '../../platform/service/custodians/rules.ts';
 import { getBucket, isBucketName } from '../../services/s3/index.ts';
 
 /**
- * Rejects if the subject names an object, on a server with custodians. Any response would confirm a guessed
- * name.
+ * Rejects a custody question whose subject is an S3 object, on a server with multi-party approval. Any
+ * response would let a single operator confirm a guessed name.
  */
 export async function refuseObjectSubject(rows: Rows, subject: unknown): Promise<void> {
   if (typeof subject !== 'string' || subject.startsWith('alias/')) return;

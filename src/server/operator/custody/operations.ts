@@ -6,7 +6,7 @@ import { type OperatorOperation, operatorOperation } from '../../platform/servic
 import type { CustodyInput, CustodyOutput } from '../../services/lockholm/index.ts';
 import { refuseObjectSubject } from './object-subjects.ts';
 
-/** The types of these operations, which come from the API model. */
+/** The types of the custody operations, which come from the API model. */
 type CustodyOperation = {
   [Name in keyof SharedApi]: OperatorOperation<Name, CustodyInput<Name>, CustodyOutput<Name>>;
 }[keyof SharedApi];

@@ -14,9 +14,11 @@ import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platf
 import type { Settings } from '../../settings/settings.ts';
 
 /**
- * Stores and journals the declared facts, the suppliers of issuers' keys, the host and the user, unless they
- * are the same as last time. Nodes pass the condition under which the settings are current, and record their
- * hosts elsewhere (server/custody/collect/machines/node-hosts.ts).
+ * Stores and logs the declared facts, the suppliers of the identity providers' keys, and the server's host
+ * and user, unless they are the same as last time.
+ *
+ * In a high-availability cluster, `sharedWhile` is the commit condition that the shared settings are still
+ * current. Nodes record their hosts elsewhere (server/custody/collect/machines/node-hosts.ts).
  */
 export async function recordDeclarations(
   parts: EventParts & { readonly rows: Rows },

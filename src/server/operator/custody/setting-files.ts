@@ -22,7 +22,11 @@ type OpenSetting = {
       : never;
 }[keyof Settings];
 
-/** `collected` means that other collectors cover the file: see server/custody/records/inventory.ts. */
+/**
+ * What a setting's file contains: a secret, nothing secret (`public`), or a secret that gives no access to
+ * data (`harmless`). `collected` means that another part of the report covers the file
+ * (server/custody/records/inventory.ts).
+ */
 type Entry = FileSecret | 'no file' | 'public' | 'collected' | { readonly harmless: string };
 
 const tlsKey = {
@@ -31,8 +35,8 @@ const tlsKey = {
 const hsmHostKey = machineCustody['hsm-host'].presharedKey;
 
 /**
- * The classification of each setting. A new setting of such a type does not compile until it has an entry
- * here.
+ * The classification of each setting. A new setting that could name a file does not compile until it has an
+ * entry here.
  */
 const settingFiles = {
   data: 'collected',
@@ -97,8 +101,8 @@ type SecretSetting = {
 }[OpenSetting];
 
 /**
- * Whether the server uses a secret. If it does and the setting is empty, the secret is in a variable or a
- * URL.
+ * Whether the server uses a secret. If it does and the setting is empty, the secret is in an environment
+ * variable or a URL.
  */
 const isUsed: Readonly<Record<SecretSetting, (settings: Settings) => boolean>> = {
   backupCredentials: ({ backup }) => backup?.startsWith('s3://') === true,

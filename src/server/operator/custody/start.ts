@@ -55,7 +55,10 @@ const CORRUPTION_WARNING =
 
 export type ServerCustody = Awaited<ReturnType<typeof startCustody>>;
 
-/** Connects the report with the service `lockholm`, and returns it for the operator. */
+/**
+ * Starts the custody report, makes it available to tenants through the service `lockholm`, and returns its
+ * API for the operator.
+ */
 export async function startCustody(apiProcess: CustodyStart, server: ServerFacts) {
   const keyHosts = async () =>
     readKeyHosts(apiProcess.rows, await observeSeal({ ...apiProcess, seal: server.seal }));
@@ -150,7 +153,8 @@ async function sourcesOf(
       ...(await cloudHsm.clusterImages.replacedWarnings()),
     ],
     erasurePending: () => erasurePending(rows, clock.now()),
-    // The caches of other nodes are not known.
+    // On a node, assume that every bucket's key is in memory, because the caches of other nodes are not
+    // known.
     isBucketKeyOpen: isNode ? () => true : s3.keys.isOpen,
     isMaterialWithheld: (rowId) => materials.isWithheld(rowId),
     keyOutputs: audit.keyOutputs,
@@ -163,7 +167,7 @@ async function sourcesOf(
   return { all, clusters };
 }
 
-/** Reads the part of the register of machines that every tenant's report may name. */
+/** Reads the part of the list of the server's hosts that every tenant's report may name. */
 export async function readSharedMachines(register: RegisterParts) {
   const keyHosts = await register.keyHosts();
   const parts = { ...register, keyHosts: async () => keyHosts };
@@ -173,8 +177,8 @@ export async function readSharedMachines(register: RegisterParts) {
 }
 
 /**
- * Whether deleted data may still be in the files of the store. Overdue jobs count too, because they may wait
- * while the clock is in doubt, or may have failed after their deletion.
+ * Whether deleted data may still be in the files of the database. Overdue jobs that delete key material count
+ * too, because they may wait while the clock is in doubt, or may have failed after their deletion.
  */
 async function erasurePending(rows: Rows, now: number): Promise<boolean> {
   const pending = await Promise.all([

@@ -33,7 +33,8 @@ export const reset = ({ rows, running, initialise }: ResetParts) =>
     audit: [],
     async run() {
       for (const table of serverTables) await clearTable(table, rows);
-      // Delete a bucket after its objects, so that its counts are deleted with it.
+      // Clear the tables in reverse order, which deletes a bucket after its objects, so that the bucket's
+      // usage counts are deleted with it.
       for (const { definition, started } of running)
         for (const table of definition.tables.toReversed()) {
           const deleted = await clearTable(table, rows);

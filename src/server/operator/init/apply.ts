@@ -1,7 +1,7 @@
 /**
- * Brings a server to the state that init files describe: creates what is missing, updates what differs,
- * deletes nothing. Identities come first, because key and bucket policies may refer to identities in other
- * documents.
+ * Brings a server to the state that init files (lists of accounts and resources) describe: creates what is
+ * missing, updates what differs, deletes nothing. Identities come first, because key and bucket policies may
+ * refer to identities in other documents.
  */
 
 import { hash } from 'node:crypto';
@@ -26,8 +26,9 @@ export interface InitParts extends InitCallsParts {
   readonly dev: boolean;
   /** The default Region. */
   readonly region: Region;
-  /** Creates the account if there is none. */
+  /** Creates the account if it does not exist. */
   readonly ensureAccount: (id: AccountId, name?: string) => Promise<void>;
+  /** The record of the steps that earlier starts have applied. */
   readonly history: InitHistory;
   /** Reports an item that was skipped, with its line and the reason. */
   readonly warn: (problem: string) => void;
@@ -54,8 +55,9 @@ const TENANT_ERRORS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Applies the documents. A tenant must not be able to stop the start, so an item that a tenant's changes
- * block is skipped with a warning. At any other failure, this rejects with an InitError that names the line.
+ * Applies the documents. A tenant must not be able to keep the server from starting, so an item that a
+ * tenant's changes block is skipped with a warning. At any other failure, this rejects with an InitError that
+ * names the line.
  */
 export async function applyInit(documents: readonly InitPart[], parts: InitParts): Promise<void> {
   const { history, warn } = parts;
@@ -99,7 +101,7 @@ function callsOf({ document }: InitPart, parts: InitParts): InitCalls {
 const inRegion = (calls: InitCalls, region: string | undefined): InitCalls =>
   region === undefined ? calls : calls.in(assertDefined(parseRegion(region), 'Region'));
 
-/** Applies items one after the other, and adds the line to the error of a call. */
+/** Applies items one after the other, and adds the item's file and line to the error of a failed call. */
 async function applyEach<Item>(
   { place, wasApplied, warn }: Applying,
   list: string | InitPath,

@@ -1,6 +1,7 @@
 /**
- * Reads init files: YAML, or JSON, with one document for each account. Everything that can be known without a
- * server is checked here, and each problem names its line.
+ * Reads init files, which list the resources that a server creates at startup. They are YAML or JSON, with
+ * one document for each account. Everything that can be known without a server is checked here, and each
+ * problem names its line.
  */
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
@@ -106,7 +107,7 @@ function keepText(document: Document<ParsedNode>): void {
   });
 }
 
-/** The offset of the innermost part that the path leads to. */
+/** Returns the offset in the file of the innermost YAML node on `path`. */
 function offsetOf(document: Document<ParsedNode>, path: InitPath): number {
   for (let length = path.length; length > 0; length--) {
     const node = document.getIn(path.slice(0, length), true);

@@ -1,4 +1,7 @@
-/** Applies the init file of the settings, before clients can connect. */
+/**
+ * Applies the configured init file, which lists the resources to create at startup, before clients can
+ * connect.
+ */
 
 import type { Region } from '../../../base/ids.ts';
 import type { Suspension } from '../../backup/restore/suspension.ts';
@@ -30,7 +33,8 @@ interface InitStart extends Pick<StartContext, 'settings' | 'log' | 'clock'> {
 export async function applyInitFile(apiProcess: InitStart): Promise<void> {
   const { init } = apiProcess.settings;
   if (init === null) return;
-  // Custodians may be appointed while a node waits, so the node checks for them after it has the lock.
+  // Multi-party approval may be turned on while a node waits, so the node checks for it after it has the
+  // lock.
   await apiProcess.exclusively('init-lock', () => applyIfAllowed(init, apiProcess));
 }
 
@@ -45,7 +49,8 @@ async function applyIfAllowed(file: string, apiProcess: InitStart): Promise<void
     host,
     region,
   } = apiProcess;
-  // An init file acts as the root of any account, so it could open a tenant's data to another.
+  // Skip the file on a server with multi-party approval. An init file acts as the root of any account, so it
+  // could open a tenant's data to another tenant.
   if ((await loadRules(apiProcess.custodians)) !== undefined) return;
   if (apiProcess.suspension.accounts.length > 0)
     return log.warn('the init file is not applied while accounts are suspended');

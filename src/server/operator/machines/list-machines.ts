@@ -26,13 +26,13 @@ const machine = structure(
     MachineId: text,
     /** `operator`, or the id of an account. */
     Owner: text,
-    /** Every name or address that it has had, with the latest last. */
+    /** Every name or address that the machine has had, with the latest last. */
     Names: listOf(text),
     State: oneOf('connected', 'not-connected', 'given-up', 'replaced', 'removed'),
-    /** Whether the node that answers is connected to it. */
+    /** Whether the node that answers this call is connected to the machine. */
     Connected: flag,
     Problem: text,
-    /** These two times are absent unless they were recorded. */
+    /** When the machine was enrolled. This time and `Ended` are absent unless they were recorded. */
     Admitted: text,
     Ended: text,
     /** The number of its HSMs, if it has had any. */
@@ -44,7 +44,9 @@ const machine = structure(
 export type ListedMachine = ValueOf<typeof machine>;
 type Entry = RegisteredMachine & { readonly hsms?: number };
 
-/** Lists the register of machines, and the machines that only the settings name so far. */
+/**
+ * Lists the machines that the database records (the register), and those that only the settings name so far.
+ */
 export const listMachines = (parts: RegisterParts & LinkParts) =>
   operatorOperation({
     name: 'ListMachines',
@@ -70,11 +72,15 @@ export const listMachines = (parts: RegisterParts & LinkParts) =>
     },
   });
 
+/**
+ * Describes the recorded machines of one kind, and any others to which this node has a connection (a link).
+ */
 function withLinks(kind: KindName, entries: readonly Entry[], links: readonly Link[]): ListedMachine[] {
   const leadsTo = (link: Link, { id, names, end }: Entry): boolean =>
     end === null && (link.id === undefined ? names.includes(link.name) : link.id === id);
   const linkTo = (entry: Entry) => links.find((link) => leadsTo(link, entry));
-  // A tenant's machine is linked only because of its row, so it cannot be missing from the register.
+  // Only the operator's machines can be missing from the register. The server connects to a tenant's machine
+  // only if it has a row for it.
   const unregistered = (machineKinds[kind].owner === 'operator' ? links : [])
     .filter((link) => !entries.some((entry) => leadsTo(link, entry)))
     .map((link) => {

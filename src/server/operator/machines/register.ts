@@ -27,7 +27,7 @@ export interface LinkParts {
 /** A machine that this node connects to, or tries to. */
 export interface Link {
   readonly name: string;
-  /** Undefined if the client does not know it. The name then identifies the machine. */
+  /** The machine's id. If it is not known, the name identifies the machine. */
   readonly id: string | undefined;
   readonly isConnected: boolean;
   readonly problem: string | undefined;

@@ -13,8 +13,8 @@ const MIB = 1024 ** 2;
 const LOW_BYTES = 50 * 1024 * MIB;
 
 /**
- * Whether a disk is low on space. A backup stops copying content at its reserve, which on a small disk is
- * more than a tenth.
+ * Whether a disk is low on space. The backup's disk has a second threshold: the backup stops copying content
+ * when only its reserved space is left, which on a small disk is more than a tenth.
  */
 const isLow = ({ id, bytes, total }: DiskSpace): boolean =>
   bytes < Math.min(total / 10, LOW_BYTES) ||
@@ -36,7 +36,10 @@ interface WatchedDisks {
   readonly volumeHost: Host;
 }
 
-/** Returns the gauges of a server. Disks that can hang independently have gauges of their own. */
+/**
+ * Returns the gauges that measure a server's disks. Disks that can hang independently have gauges of their
+ * own.
+ */
 export function diskGauges({ live, hsmHost, volumeHost }: WatchedDisks): readonly DiskGauge[] {
   const ofFolders = (isInData: boolean) =>
     new DiskGauge(async () => {
@@ -52,7 +55,8 @@ export function diskGauges({ live, hsmHost, volumeHost }: WatchedDisks): readonl
   return [
     ofFolders(true),
     ofFolders(false),
-    // The operator cannot enlarge a tenant's machine, and a tenant must not be able to raise alerts at will.
+    // Skip tenants' machines. The operator cannot enlarge a tenant's machine, and a tenant must not be able
+    // to raise alerts at will.
     ...hsmHost.remote.filter(({ options }) => !options.added).map((host) => ofHost('hsm-host', host)),
     ...(volumeHost.machine === undefined ? [] : [ofHost('volume-host', volumeHost)]),
   ];

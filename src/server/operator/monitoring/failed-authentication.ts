@@ -1,4 +1,7 @@
-/** Summarises requests that fail authentication. With an event for each, any client could fill the disk. */
+/**
+ * Summarises requests that fail authentication in the audit log. If each request had its own event, any
+ * client could fill the disk.
+ */
 
 import type { Log } from '../../../base/log.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
@@ -7,7 +10,10 @@ import { type EventParts, encodeServerEvent } from '../../platform/service/serve
 
 const PERIOD_MS = 60_000;
 const MAX_GROUPS = 32;
-/** This many failures in one period are a problem, which lasts long enough for every scrape to see it. */
+/**
+ * This many failures in one period are a *burst*. A burst is reported as a problem for `BURST_MS`, so that
+ * every scrape of the metrics sees it.
+ */
 const BURST = 50;
 const BURST_MS = 5 * PERIOD_MS;
 /**
@@ -16,9 +22,14 @@ const BURST_MS = 5 * PERIOD_MS;
  */
 const SERIES_GAP_MS = 60 * PERIOD_MS;
 const SERIES_MS = 15 * PERIOD_MS;
-/** Only a well-formed id is recorded, because users sometimes configure their secret in its place. */
+/**
+ * Matches an access key id. Only a well-formed id is recorded, because users sometimes configure their secret
+ * in its place.
+ */
 const ACCESS_KEY_ID = /\b(?:AKIA|ASIA|XKSA)[A-Z0-9]{16}\b/;
-/** A proxy may forward an IPv6 address with a zone of any length. */
+/**
+ * The maximum length of a recorded address. A proxy may forward an IPv6 address with a zone of any length.
+ */
 const MAX_ADDRESS = 45;
 
 type Group = Readonly<Record<'sourceIp' | 'accessKeyId' | 'errorCode', string>> & { requests: number };
@@ -81,7 +92,7 @@ export class FailedAuthentication {
     else if (groups.size < MAX_GROUPS) groups.set(key, { sourceIp, accessKeyId, errorCode, requests: 1 });
   }
 
-  /** Writes the pending summary, and never rejects. Call it before the journal closes. */
+  /** Writes the pending summary, and never rejects. Call it before the audit log closes. */
   async flush(): Promise<void> {
     if (this.#summary === undefined) return;
     const { timer, since, requests, errorCodes, groups } = this.#summary;

@@ -15,7 +15,8 @@ export interface Problem extends ProblemText {
 type Watched = Pick<Subsystem, 'problems'>;
 
 /**
- * Reading rows may wait for an engine. A scrape must not time out then, or it could not report that engine.
+ * How long an inspection waits for the database. Reading rows may wait for an engine, and a scrape of the
+ * metrics must not time out then, or it could not report that engine.
  */
 const READ_MS = 3_000;
 

@@ -3,7 +3,10 @@ import { ServiceError } from '../../../base/errors.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { OperatorParts } from '../parts.ts';
 
-/** Records that an operator confirmed the server's clock, so that destructive jobs resume. */
+/**
+ * Records that an operator confirmed the server's clock, after a jump of the clock had suspended the jobs
+ * that delete keys and objects.
+ */
 export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts) =>
   operatorOperation({
     name: 'AcknowledgeClock',

@@ -5,13 +5,14 @@ import { StoreError } from '../../platform/database/contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 
 /**
- * Erases the rows of deleted and replaced objects, which have their wrapped keys, from the database's files.
+ * Erases deleted rows from the database's files, because the rows of deleted and replaced objects contain
+ * their encrypted keys.
  */
 export const eraseStorage = (hasHistory: boolean, ...parts: Parameters<typeof eraseAndRecord>) =>
   operatorOperation({
     name: 'EraseStorage',
     input: structure({}),
-    /** `HasHistory` is set on PostgreSQL, whose files and log the server cannot erase. */
+    /** `HasHistory` is set on PostgreSQL, whose files and write-ahead log the server cannot erase. */
     output: structure({ HasHistory: flag }, ['HasHistory']),
     readOnly: false,
     audit: [],
@@ -23,7 +24,7 @@ export const eraseStorage = (hasHistory: boolean, ...parts: Parameters<typeof er
 
 /**
  * Converts a failed erasure to an error that includes the cause. The usual response would only advise a
- * retry, but the operator may have to end a reader first.
+ * retry, but the operator may have to stop another program that reads the database first.
  */
 function explainFailure(error: unknown): never {
   if (!(error instanceof StoreError && error.code === 'unavailable')) throw error;

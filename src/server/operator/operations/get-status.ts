@@ -79,7 +79,7 @@ const output = structure(
     ),
     /** The ids of the disks that the problem `DiskLow` is about. Version 0.5.0 does not report them. */
     LowDisks: listOf(text),
-    /** The server's trust material that is in use. `Source` names the setting and its files. */
+    /** The server's certificates and trusted CAs. `Source` names the setting and its files. */
     Certificates: listOf(structure({ Use: text, Source: text, Expires: text })),
     /** The default Region in generated client profiles. */
     ClientRegion: text,
@@ -91,31 +91,40 @@ const output = structure(
     /** Present while a disk is full, or too full for uploads. */
     DiskProblem: text,
     /**
-     * `Kind` lists the kinds of the slots. `BesideData` is set if the data folder has a root key in
-     * plaintext.
+     * `Kind` lists the ways to unseal (the kinds of the seal's slots). `BesideData` is set if the data folder
+     * has a root key in plaintext.
      */
     Seal: structure({ Kind: text, Path: text, BesideData: flag }),
     SealState: sealShape,
     Sandbox: sandboxShape,
     Sealed: flag,
     Engines: listOf(structure({ Lane: text, Restarts: count })),
-    /** Absent while the slow engine cannot answer. */
+    /**
+     * The domain keys, which encrypt all stored key material. Absent while the engine for slow operations
+     * cannot answer.
+     */
     Domain: domain,
     ...progressMembers,
     Journal: structure(
       {
         Entries: count,
         LastEntry: text,
-        /** How many entries are missing from the journal's end, if it was truncated before the start. */
+        /**
+         * How many entries are missing from the end of the audit log, if it was truncated before the server
+         * started.
+         */
         MissingEntries: count,
         /** Present if calls were throttled in the last minute to save disk space. */
         Throttled: text,
       },
       ['LastEntry', 'MissingEntries', 'Throttled'],
     ),
-    /** Absent before the first checkpoint, and while the stored tree is refused. */
+    /**
+     * The last signed size and root of the audit log's Merkle tree. Absent before the first checkpoint, and
+     * while the stored tree fails its checks.
+     */
     Checkpoint: checkpointShape,
-    /** Absent if the database is too corrupt to list them. */
+    /** The number of accounts. Absent if the database is too corrupt to list them. */
     Accounts: count,
     /**
      * The latest reported theft of seal and data, and the number and ids of the accounts that are not
@@ -136,18 +145,22 @@ const output = structure(
         /** Kinds of jobs whose last run failed. */
         Failing: listOf(text),
         Message: text,
-        /** How much later older object locks end, because of time that no operator has confirmed. */
+        /**
+         * How many hours later than their dates the older object locks end, because of a jump of the clock
+         * that no operator has confirmed.
+         */
         LockDelayHours: count,
       },
       ['Failing', 'Message', 'LockDelayHours'],
     ),
     Facts: listOf(fact),
     /**
-     * `lockholm doctor` checks these values, which are in force. `Dev` is set if the data was created with
-     * `--dev`.
+     * The settings in force that `lockholm doctor` checks. `Dev` is set if the data was created with `--dev`.
      */
     Access: structure({ Dev: flag, AnonymousRequests: count, TrustedProxies: listOf(text), AdminHost: text }),
-    /** A `SignInState`. It is absent if the rows of the account cannot be read. */
+    /**
+     * Whether single sign-on works (a `SignInState`). It is absent if the rows of the account cannot be read.
+     */
     SignIn: text,
     ...hsmStatusMembers,
   },
@@ -189,11 +202,13 @@ export const getStatus = (parts: OperatorParts) =>
         // If this fails, an older size is reported, and `Problems` has the reason.
         journal.catchUp().catch(() => undefined),
       ]);
-      // This follows the other reads, so that it includes the corruption that they have found.
+      // Look for problems after the other reads, so that the result includes any corruption that those have
+      // found.
       const problems = await server.problems();
       const { checkpoint, doubt } = await parts.tree.status();
       const theft = await getTheft(parts.rows).catch(() => undefined);
-      // A status without this member would claim that no renewal is pending.
+      // Report a failed read as a pending renewal. Omitting the member would claim that no secrets have yet
+      // to be replaced after a rotation of the seal.
       const progress = await describeProgress(parts.rows).catch(() => ({
         PendingRenewal: 'the records of rotations cannot be read',
       }));

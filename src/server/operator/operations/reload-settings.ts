@@ -21,7 +21,10 @@ const output = structure({
   SettingsFile: text,
 });
 
-/** Reads the settings again, as a SIGHUP does. `heldBack` names those that custodians have yet to approve. */
+/**
+ * Reads the settings again, as a SIGHUP does. `heldBack` names the settings that still need multi-party
+ * approval.
+ */
 export const reloadSettings = (reload: () => Promise<ReloadOutcome>, heldBack: () => readonly string[]) =>
   operatorOperation({
     name: 'ReloadSettings',

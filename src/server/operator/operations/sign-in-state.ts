@@ -1,4 +1,7 @@
-/** Checks for `lockholm doctor` whether the company's account still lets its users sign in with SSO. */
+/**
+ * Checks for `lockholm doctor` whether the configured account (`sign-in-account`) still lets its users sign
+ * in with SSO.
+ */
 import { providerName } from '../../../base/aws/issuers.ts';
 import { ADMINISTRATOR_POLICY } from '../../../base/aws/sign-in-trust.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
@@ -9,7 +12,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { AccessSettings } from '../parts.ts';
 
 /**
- * The state of SSO. With `no-administrators`, people have roles, but none with the policy
+ * The state of SSO. With `no-administrators`, users can assume roles, but none of those roles has the policy
  * AdministratorAccess.
  */
 export type SignInState = 'off' | 'no-client' | 'no-role' | 'no-administrators' | 'on';

@@ -5,7 +5,7 @@ import { testDependencies } from '../dependencies.ts';
 
 /**
  * Connects to each service that the settings in force name, for `lockholm doctor`. Only the server has its
- * own user, sandbox, environment and approved settings, so a command cannot test the same thing.
+ * own user, sandbox, environment and approved settings, so a CLI command cannot test the same thing.
  */
 export const testConnections = (settings: () => Settings) =>
   operatorOperation({

@@ -1,5 +1,5 @@
 /**
- * A certificate authority in this data folder (`--tls auto`), for clients that need no public one. Its keys
+ * A certificate authority in this data folder (`--tls auto`), for clients that need no public CA. Its keys
  * protect connections, and no stored data. The server's own key is created at each start, and only in memory.
  */
 
@@ -57,7 +57,7 @@ export async function openLocalAuthority(data: string): Promise<LocalAuthority> 
 
 /**
  * Renews the certificate if it expires soon, and returns whether it did. The key stays, so clients work with
- * either one.
+ * the old certificate or the new one.
  */
 export async function renewLocalAuthority(data: string): Promise<boolean> {
   const found = await readAuthority(data);
@@ -73,7 +73,10 @@ async function readAuthority(data: string) {
   return pem === undefined || key === undefined ? undefined : { pem, key: createPrivateKey(key) };
 }
 
-/** Writes the certificate last: if it is missing, the next start creates both again. */
+/**
+ * Writes the CA's key and a new certificate. The certificate is written last: if it is missing, the next
+ * start creates both again.
+ */
 async function writeAuthority(data: string, key: KeyObject): Promise<KeyObject> {
   const name = distinguishedName({ CN: NAME });
   const usage = new KeyUsage(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign);
@@ -124,7 +127,7 @@ const spkiOf = (key: KeyObject): Buffer => createPublicKey(key).export({ type: '
 const keyIdentifier = (key: KeyObject): KeyIdentifier =>
   new KeyIdentifier(new Uint8Array(hash('sha1', spkiOf(key), 'buffer')).buffer);
 
-/** Valid since yesterday, because clocks differ. */
+/** Returns a validity period that began yesterday, because clocks differ. */
 const validity = (days: number) => ({
   from: new Date(Date.now() - DAY_MS),
   to: new Date(Date.now() + days * DAY_MS),

@@ -4,6 +4,7 @@ import type { Settings } from '../../settings/settings.ts';
 import { authorityPath } from './authority-files.ts';
 import { isOfProxy } from './remote-endpoint.ts';
 
+/** The maximum size of the certificate file that is read. */
 const MAX_BYTES = 65_536;
 
 /** Returns the command by which people sign in at `url`. The server must have started once. */
@@ -14,8 +15,8 @@ export function loginLine({ tls, tlsCert, data, listen, trustedProxies }: Settin
 }
 
 /**
- * Returns the SHA-256 fingerprint of a certificate file. The API process writes the file, and the caller may
- * hold the root key, so the certificate is not parsed.
+ * Returns the SHA-256 fingerprint of a certificate file. The certificate is not parsed, because a compromised
+ * API process could have written it, and the caller may hold the root key.
  */
 function fingerprintOf(path: string): string | undefined {
   const file = statSync(path, { throwIfNoEntry: false });

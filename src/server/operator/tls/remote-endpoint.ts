@@ -1,4 +1,7 @@
-/** Works out the URL and the CA that clients on other machines must use, for join files and SSO discovery. */
+/**
+ * Works out the URL and the CA that clients on other machines must use, for the files that give tenants their
+ * credentials, and for SSO discovery.
+ */
 
 import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -30,10 +33,12 @@ export async function remoteEndpoint(
     if (leaf && !isFor(leaf, url)) url.hostname = bestName(leaf, listen.host) ?? url.hostname;
   }
   const endpoint = url.origin;
-  // Another name belongs to a proxy, which has a certificate of its own.
+  // If the server's certificate is not valid for the name, that name belongs to a proxy, which has a
+  // certificate of its own.
   if (leaf === undefined || !isFor(leaf, url)) return { endpoint };
   if (tlsCert === null && isOfProxy(url, portOf(new URL(local)), trustedProxies)) return { endpoint };
   if (tlsCert === null) return { endpoint, ca: await readFile(authorityPath(data), 'utf8') };
+  // Return the last certificate of the chain only if it is self-signed.
   return last?.verify(last.publicKey) ? { endpoint, ca: last.toString() } : { endpoint };
 }
 

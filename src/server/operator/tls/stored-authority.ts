@@ -1,5 +1,6 @@
 /**
- * Keeps a copy of the local certificate authority in a row, so that clients still trust a restored server.
+ * Keeps a copy of the local certificate authority in a database row, so that clients still trust a restored
+ * server.
  */
 
 import { mkdir, readFile } from 'node:fs/promises';
@@ -14,8 +15,9 @@ import type { RowAuthenticator, Rows } from '../../platform/database/rows-contra
 import { authorityKeyPath, authorityPath } from './authority-files.ts';
 
 /**
- * Derives a wrapping key from a row MAC. The row MAC is a pseudorandom function that needs the seal. No table
- * has this name, so this MAC is never stored.
+ * Derives the key that encrypts the CA's private key, by asking an engine for the MAC of an imaginary
+ * database row. That MAC is a pseudorandom function that needs the seal. No table has this name, so this MAC
+ * is never stored.
  */
 async function wrappingKey(salt: string, authenticator: RowAuthenticator): Promise<Uint8Array> {
   const [mac] = await authenticator.authenticate([
@@ -27,7 +29,7 @@ async function wrappingKey(salt: string, authenticator: RowAuthenticator): Promi
 /**
  * Stores the data folder's authority, unless the row has it. Each wrapping key is used once, so the nonce is
  * fixed. While a stolen seal is in use, nothing is stored, because that seal would open the new key in every
- * backup of that time. The start after the rotation stores it.
+ * backup of that time. The CA is then stored at the first start after the seal is rotated.
  */
 export async function storeAuthority(
   data: string,
@@ -57,7 +59,8 @@ export async function storeAuthority(
 }
 
 /**
- * Deletes the row, because a rotation of the seal changes its wrapping key. The next start stores it again.
+ * Deletes the row, because a rotation of the seal changes its wrapping key. The next start stores the CA
+ * again.
  */
 export async function dropStoredAuthority(rows: Rows): Promise<void> {
   const stored = await rows.get(authorityTable, AUTHORITY_ROW);

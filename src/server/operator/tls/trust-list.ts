@@ -1,8 +1,8 @@
 /**
  * The only list of a server's certificates and trusted CAs (docs/reference/server-files.md, "Certificates").
  * `status`, the metrics and the alerts derive from it. The clients of the database and of buckets also run in
- * other processes, so each has a `TrustMaterial` of its own on the same files. The certificates of HSM
- * clusters belong to tenants, and are not listed.
+ * other processes, so each client watches the same files itself. The certificates of HSM clusters belong to
+ * tenants, and are not listed.
  */
 
 import {
@@ -23,14 +23,17 @@ import { apiCertificate, serverFiles } from './tls.ts';
 export interface TrustParts {
   readonly live: Pick<LiveSettings, 'current'>;
   readonly database: PostgresAddress | undefined;
-  /** The roots in force, in PEM, unless they are the default ones or none. */
+  /** The root certificates for enclave attestation, in PEM, unless they are the default ones or none. */
   readonly attestationRoots: string | null | undefined;
   /** The value of NODE_EXTRA_CA_CERTS. */
   readonly extraAuthorities: string | undefined;
   readonly log: Log;
 }
 
-/** Each member is undefined if the server has no such material. The names are label values of a metric. */
+/**
+ * Returns the source of each certificate or CA, or undefined where the server has none. The names are label
+ * values of a metric.
+ */
 async function sourcesOf({ live, database, attestationRoots, extraAuthorities }: TrustParts) {
   const { tls, data, xksListen, xksTlsCert, xksTlsKey, xksClientCa, objectsCa, backupCa } = live.current;
   const file = (setting: string, path: string | null | undefined) =>
@@ -46,7 +49,8 @@ async function sourcesOf({ live, database, attestationRoots, extraAuthorities }:
     'objects-ca': file('--objects-ca', objectsCa),
     'backup-ca': file('--backup-ca', backupCa),
     'extra-ca': file('NODE_EXTRA_CA_CERTS', extraAuthorities),
-    // Custodians approve these certificates, and nodes share them, so a changed file must not replace them.
+    // These certificates may need multi-party approval, and nodes share them, so a changed file must not
+    // replace them.
     'attestation-roots': attestationRoots
       ? authorities('--attestation-roots', () => attestationRoots)
       : undefined,
@@ -72,8 +76,8 @@ export interface TrustList {
 }
 
 /**
- * Starts following all trust material. A source that cannot be read has a `rejection`, and throws when it is
- * first used.
+ * Loads all certificates and CAs, and reloads them when their files change. A source that cannot be read has
+ * a `rejection`, and throws when it is first used.
  */
 export async function openTrustList(parts: TrustParts): Promise<TrustList> {
   const sources = await sourcesOf(parts);
@@ -117,8 +121,8 @@ function logChanges<T>(material: TrustMaterial<T>, log: Log): TrustMaterial<T> {
 const proxyValidities = new WeakMap<AllowedProxy, Validity>();
 
 /**
- * Describes the CA of an allowed XKS proxy. The allow list and its CAs are a setting that nodes share, so
- * `reload` reads them.
+ * Describes the CA of an allowed external key store (XKS) proxy. The allow list and its CAs are a setting
+ * that nodes share, so `reload` reads them.
  */
 function proxyEntry(proxy: AllowedProxy): readonly TrustEntry[] {
   if (proxy.ca === undefined) return [];

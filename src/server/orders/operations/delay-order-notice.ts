@@ -10,7 +10,7 @@ import { orderTable, requireOrder, scheduleJob } from '../records.ts';
 const input = structure({ OrderId: orderId, NoticeDate: noticeDate });
 
 /**
- * Postpones the date on which the tenant is notified of a legal order. The custodians must approve. The job
+ * Postpones the date on which the tenant is notified of a legal order. It needs multi-party approval. The job
  * for the earlier date still runs, but finds that nothing is due.
  */
 export const delayOrderNotice = (parts: OrderParts) =>
@@ -25,6 +25,7 @@ export const delayOrderNotice = (parts: OrderParts) =>
         const { stored, from, to } = await planDelay(parts, given);
         const { id, account, authority } = stored.value.terms;
         const effect = `Account ${account} gets notice of order ${id} by ${JSON.stringify(authority)} at ${isoTime(to)} instead of ${isoTime(from)}.`;
+        // `accounts` is empty, so that the tenant's log does not show the approval before the notice.
         return { effects: [effect], account, accounts: [], boundTo: [] };
       },
     },

@@ -10,6 +10,7 @@ import type { OrderParts } from '../parts.ts';
 import type { Order, OrderItem, Tally } from '../records.ts';
 import { archiveName, itemName, itemTable, orderStates, orderTable, requireOrder } from '../records.ts';
 
+/** The numbers of items with content and of withheld items (`Statements`), the content's size, and a hash. */
 const tally = { Content: count, Statements: count, Bytes: count, Sha256: text };
 const order = structure(
   {
@@ -31,7 +32,7 @@ const order = structure(
     Noticed: text,
     Rejection: text,
     Archive: structure({ ...tally, IsStored: flag }),
-    /** The progress of the job, and the reason why its last run failed. */
+    /** The progress of the job that produces the archive. `Failure` is the reason why its last run failed. */
     BytesWritten: count,
     Failure: text,
   },

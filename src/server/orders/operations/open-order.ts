@@ -1,6 +1,7 @@
 /**
- * The operation OpenOrder, the first step of a legal order. It records the order and lists the items that it
- * covers. Nothing is disclosed until the custodians approve ProduceOrder.
+ * The operation OpenOrder, the first step of a legal order to disclose a tenant's content. It records the
+ * order and lists the items that it covers. Nothing is disclosed until ProduceOrder is called with
+ * multi-party approval.
  */
 
 import type { ValueOf } from '../../../base/aws/operator-shapes.ts';
@@ -48,7 +49,7 @@ const input = structure(
   ['Ciphertexts', 'NoticeDate'],
 );
 
-/** The scope must fit in a request for approval, and in one journal entry. */
+/** The maximum size of the scope, which must fit in a request for approval, and in one audit log entry. */
 const MAX_SCOPE_BYTES = 4096;
 const ITEMS_PER_COMMIT = 200;
 

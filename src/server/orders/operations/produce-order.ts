@@ -9,8 +9,8 @@ import type { OrderParts } from '../parts.ts';
 import { itemRowId, itemTable, type Order, orderTable, requireOrder, scheduleJob } from '../records.ts';
 
 /**
- * Carries out a legal order once the custodians have approved it. One commit consumes the approval, and
- * schedules the jobs that produce the archive and notify the tenant.
+ * Carries out a legal order to disclose a tenant's content, once it has multi-party approval. One commit
+ * consumes the approval, and schedules the jobs that produce the archive and notify the tenant.
  */
 export const produceOrder = (parts: OrderParts) =>
   operatorOperation({

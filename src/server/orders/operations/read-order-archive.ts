@@ -6,7 +6,7 @@ import type { OrderParts } from '../parts.ts';
 
 /**
  * Returns up to 512 KiB of a legal order's archive, or no bytes at its end. The archive is read through the
- * API because confined staff cannot read the data folder.
+ * API because staff who only run the `lockholm` command cannot read the data folder.
  */
 export const readOrderArchive = (parts: OrderParts) =>
   operatorOperation({

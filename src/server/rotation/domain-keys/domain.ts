@@ -1,14 +1,15 @@
 /**
  * Manages the domain state: the keys that encrypt all stored key material (tokens) and authenticate rows and
- * sessions. It is stored as one sealed row, which only engines can open
- * (docs/internals/formats/domain-state.md).
+ * sessions. It is stored as one database row, *sealed* (encrypted) under the root key, which only engines can
+ * decrypt (docs/internals/formats/domain-state.md).
  *
  * An engine that used a key before it was stored would create tokens that a crash makes unreadable. So the
- * slow engine only proposes a new state. The API process stores it by compare-and-set, together with its
- * event, and only then loads it into the engine.
+ * engine only proposes a new state. The API process stores it by compare-and-set, together with its event,
+ * and only then loads it into the engine.
  *
- * An older state would bring back retired keys and revoked sessions. So each state has a higher epoch than
- * the last, and the server refuses to start on a state that is older than the last one in the journal.
+ * An older state would bring back retired keys and revoked sessions. So each state has a higher *epoch*
+ * (version number) than the last, and the server refuses to start on a state that is older than the last one
+ * in the journal, the stored audit log.
  */
 
 import { repeat } from '../../../base/scheduling/repeat.ts';
@@ -34,7 +35,7 @@ import { encodeState, readState, type SealedState, type StoredState, sealedHash 
 import { guardTokens } from './token-guard.ts';
 
 export interface DomainParts extends EventParts {
-  /** The store itself, not the guarded one. */
+  /** The database itself, without the checks of `guardedStore`. */
   readonly store: Store;
   readonly tables: Tables;
   readonly engine: Engine;
@@ -55,11 +56,12 @@ export interface DomainFacts extends StoredState {
   readonly currentKey: number;
   readonly keys: readonly DomainKeyFacts[];
   readonly sessionKeys: SessionKeys;
-  /** The data folder was created with `--dev`. */
+  /** Whether the data folder was created with `--dev`. */
   readonly isDev: boolean;
-  /** The sealed serial number of the custodians' rules, or 0. */
+  /** The serial number of the rules of multi-party approval, or 0 if there are none. */
   readonly rulesSerial: number;
   readonly sealGeneration: number;
+  /** Whether the state still has the previous key for row MACs, as it does during a rotation of the seal. */
   readonly hasFormerRowKey: boolean;
 }
 export type StateReason =
@@ -77,15 +79,18 @@ export type StateReason =
 const SAVE_POLL_MS = 1000;
 
 /**
- * The journal's entries of states have no MAC, and retention can be faked. So the epoch is also stored in a
- * row that is checked against the audit log.
+ * Stores the epoch in a row that is checked against the audit log. The journal's entries about states are not
+ * enough, because they have no MAC, and their expiry can be faked.
  */
 const epochTable = settingTable.as<{ readonly epoch: number }>();
 const EPOCH_ROW = 'domain-epoch';
 
 /** Holds the current domain state and serialises changes to it. Call `load`, then `start`. */
 export class Domain {
-  /** The store for everything but the domain state: see token-guard.ts. */
+  /**
+   * The database, wrapped so that it refuses tokens under a replaced domain key (token-guard.ts). Everything
+   * but the domain state is written through it.
+   */
   readonly guardedStore: Store;
   readonly #parts: DomainParts;
   #inForce: DomainFacts | undefined;
@@ -112,7 +117,7 @@ export class Domain {
   }
 
   /**
-   * Loads the stored state, or creates the first one in a new store. Row MACs can be verified afterwards.
+   * Loads the stored state, or creates the first one in a new database. Row MACs can be verified afterwards.
    * Writes nothing to the journal. Rejects with DomainError.
    */
   async load(): Promise<void> {
@@ -123,9 +128,9 @@ export class Domain {
   }
 
   /**
-   * Detects a rollback of the store: rejects with DomainError if the state is older than the last one in the
-   * journal, or conflicts with it. Call it after `load`, once the journal is open. If `restored` is set, the
-   * rollback is deliberate, and the state is rotated to an epoch after the journal's last.
+   * Detects a rollback of the database: rejects with DomainError if the state is older than the last one in
+   * the journal, or conflicts with it. Call it after `load`, once the journal is open. If `restored` is set,
+   * the rollback is deliberate, and the state is rotated to an epoch after the journal's last.
    */
   async start(rows: Rows, restored = false): Promise<void> {
     const recorded = await this.#recorded.read();
@@ -133,7 +138,7 @@ export class Domain {
     this.#rows = rows;
     if (recorded.epoch === 0 && !restored) await this.#recordFirst(rows);
     else await this.#compare(recorded, restored);
-    // A backup may hold a session key that was revoked later.
+    // Revoke all sessions after a restore, because the backup may hold a session key that was revoked later.
     if (restored) await this.revokeSessions();
     await this.#saveRecorded();
     await this.#saveEpoch();
@@ -142,7 +147,8 @@ export class Domain {
 
   /**
    * Reloads the state when its epoch changes. The state's own row is not checked against the audit log, so
-   * only the epoch row reveals a change that the change feed hides. Calls fail until the new state is loaded.
+   * only the epoch row reveals a change that an attacker has removed from the database's list of changes.
+   * Calls fail until the new state is loaded.
    */
   watchEpoch(rows: ApiProcessRows): () => void {
     return rows.watch(epochTable, async (changes) => {
@@ -209,7 +215,8 @@ export class Domain {
   }
 
   /**
-   * Seals the serial number of the custodians' rules, so that a removal or rollback of their row is detected.
+   * Seals the serial number of the rules of multi-party approval, so that a removal or rollback of their row
+   * is detected.
    */
   sealRules(serial: number): Promise<DomainFacts> {
     return this.#changes.run(async () => {
@@ -219,7 +226,10 @@ export class Domain {
     });
   }
 
-  /** Replaces the domain, row and session keys. Rows keep their MACs until `retireRowKey`. */
+  /**
+   * Replaces the domain key, the key for row MACs, and the session keys. Rows keep their MACs until
+   * `retireRowKey`.
+   */
   beginSealRotation(generation: number): Promise<DomainFacts> {
     return this.#changes.run(async () => {
       const { blob, epoch } = await this.#parts.engine.call('beginSealRotation', { generation });
@@ -227,7 +237,7 @@ export class Domain {
     });
   }
 
-  /** Drops the former row key. Every row must have a MAC under the new one. */
+  /** Drops the former key for row MACs. Every row must have a MAC under the new key. */
   retireRowKey(): Promise<DomainFacts> {
     return this.#changes.run(async () => {
       const { blob, epoch } = await this.#parts.engine.call('retireRowKey', {});
@@ -253,9 +263,7 @@ export class Domain {
     }
   }
 
-  /**
-   * Creates and stores the first state. `start` journals it, like any stored state that the journal lacks.
-   */
+  /** Creates and stores the first state. `start` logs it, like any stored state that the journal lacks. */
   async #create(): Promise<StoredState> {
     const { engine, store } = this.#parts;
     const { blob, epoch } = await engine.call('createDomain', { dev: this.#parts.dev === true });
@@ -264,7 +272,10 @@ export class Domain {
     return first;
   }
 
-  /** Records the first state in a journal without one: either the store or the journal is new. */
+  /**
+   * Records the first state in a journal that has no state yet, because either the database or the journal is
+   * new.
+   */
   async #recordFirst(rows: Rows): Promise<void> {
     const isNew = !(await hasRows(rows, accountTable));
     if (!isNew) this.#parts.log('journal-begun-anew', { message: JOURNAL_LOST });
@@ -299,7 +310,8 @@ export class Domain {
       throw error;
     }
     this.#inForce = await this.#open(next);
-    // A rotation of the seal is rewriting all rows. The start that follows it saves the epoch.
+    // Do not save the epoch during a rotation of the seal, which is rewriting all rows. The start that
+    // follows the rotation saves it.
     if (reason !== 'seal-rotated' && reason !== 'row-key-retired')
       await this.#saveEpoch(reason === 'sessions-revoked');
     return this.#inForce;
@@ -308,7 +320,7 @@ export class Domain {
   async #refreshNow(): Promise<boolean> {
     const stored = await readState(this.#parts.store);
     if (stored === undefined || stored.version === this.#inForce?.version) return false;
-    // Let the engine open the state first, so that a false one does not get into the journal.
+    // Let the engine open the state first, so that a forged state does not get into the journal.
     const opened = await this.#open(stored);
     await this.#record(stored, 'found');
     this.#inForce = opened;
@@ -316,9 +328,9 @@ export class Domain {
   }
 
   /**
-   * Journals a state before this API process uses it. The journal may lack it because another API process
-   * wrote it, the outcome of a commit was unknown, or the journal is new. Also used to repeat an entry for
-   * retention.
+   * Logs a state before this API process uses it. The journal may lack it because another API process wrote
+   * it, the outcome of a commit was unknown, or the journal is new. It also repeats the entry before
+   * retention removes the previous one.
    */
   async #record(stored: StoredState, reason: StateReason): Promise<void> {
     await this.#parts.journal.append(this.#event(reason, stored));

@@ -1,6 +1,7 @@
 /**
- * The errors that make the domain state, the sealed set of domain keys, unusable. Each message includes
- * advice for the operator.
+ * The errors that make the domain state, the encrypted list of the keys that protect all stored key material,
+ * unusable. Each message includes advice for the operator. An *epoch* is the state's version number, and
+ * *sealed* means encrypted under the root key.
  */
 
 import { CodedError } from '../../../base/errors.ts';
@@ -8,8 +9,8 @@ import type { EngineError } from '../../../keys/engine/protocol/messages.ts';
 
 /**
  * The cause of a DomainError:
- * - `stale`: the state is older than the one in the journal or the engines.
- * - `lost`: the journal records a state, but the store has none.
+ * - `stale`: the state is older than the one in the audit log or the engines.
+ * - `lost`: the audit log records a state, but the database has none.
  * - `wrong-seal`: the state is sealed under another root key.
  * - `altered`: the row's epoch differs from the sealed one.
  * - `damaged`: the row cannot be decoded.
@@ -26,7 +27,7 @@ const RESTORE =
   'Put the newest database back, or restore a backup into a new folder with `lockholm backup restore BACKUP --data ' +
   'NEW-FOLDER`. Nothing was changed';
 
-/** The error for a store that was rolled back. Both arguments are epochs. */
+/** The error for a database that was rolled back. Both arguments are epochs. */
 export const staleState = (stored: number, recorded: number): DomainError =>
   new DomainError(
     'stale',
@@ -35,7 +36,7 @@ export const staleState = (stored: number, recorded: number): DomainError =>
       `disabled since. ${RESTORE}`,
   );
 
-/** The error for a store that has no domain state, although a journal exists. */
+/** The error for a database that has no domain state, although an audit log exists. */
 export const lostState = (): DomainError =>
   new DomainError(
     'lost',

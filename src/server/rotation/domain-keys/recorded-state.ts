@@ -1,9 +1,9 @@
 /**
- * Finds the epoch and hash of the last domain state that the audit log records, so that startup can detect a
- * rollback of the database.
+ * Finds the epoch (version number) and hash of the last domain state (the encrypted list of the server's
+ * top-level keys) that the audit log records, so that startup can detect a rollback of the database.
  *
- * The search resumes from its own saved snapshot, so that startup never waits for the other views of the log.
- * An older snapshot only causes more reading, so a rolled-back store cannot hide newer epochs.
+ * The search resumes from its own saved result (a snapshot), so that startup never waits for other readers of
+ * the log. An older snapshot only causes more reading, so a rolled-back database cannot hide newer epochs.
  */
 import { JournalError, type ServerJournal } from '../../platform/audit/contract.ts';
 import type { Reducer } from '../../platform/audit/follower/fold.ts';
@@ -13,22 +13,23 @@ import { ignoreConflict } from '../../platform/database/conflict.ts';
 export const STATE_EVENT = 'DomainStateChanged';
 
 export type RecordedState = {
-  /** 0 if the journal records no state. */
+  /** The epoch is 0 if the audit log records no state. */
   readonly epoch: number;
-  /** Hex SHA-256 of the sealed state. */
+  /** The SHA-256 of the encrypted state, in hexadecimal. */
   readonly sha256: string;
   /** The index of the entry that records this state. */
   readonly at: number;
 };
 
-/** Reading this many entries takes a fraction of a second. */
+/** The snapshot is saved after this many new entries. Reading that many takes a fraction of a second. */
 const SAVE_AFTER_ENTRIES = 50_000;
 
 const lastState: Reducer<RecordedState> = {
   name: 'state',
   apply(entry, { type, name, errorCode, additionalEventData: facts }, put) {
     if (type !== 'LockholmEvent' || name !== STATE_EVENT || errorCode !== undefined) return;
-    // Erasing a body contradicts no checkpoint, and would make an older state look like the last one.
+    // Refuse an entry whose body was erased. The signed Merkle tree would not reveal that, and an older state
+    // would look like the last one.
     if (entry.body.length === 0)
       throw new JournalError(
         'corrupt',
@@ -37,7 +38,7 @@ const lastState: Reducer<RecordedState> = {
     if (typeof facts?.epoch === 'number')
       put('', '', { epoch: facts.epoch, sha256: String(facts.sha256), at: entry.index });
   },
-  // A node may record a state just after another node has replaced it.
+  // Keep the higher epoch, because a node may record a state just after another node has replaced it.
   merge: (earlier, later) => (earlier.epoch > later.epoch ? earlier : later),
 };
 
@@ -61,7 +62,7 @@ export class RecordedStates {
   /** Returns the last recorded state. Rejects with JournalError or StoreError. */
   async read(): Promise<RecordedState> {
     const found = (await this.#follower.readOrRepair(lastState, '')).get('');
-    // The snapshot may be of a journal that was lost.
+    // Ignore a result beyond the end of the audit log, because the snapshot may be of a log that was lost.
     const state =
       found !== undefined && found.at < this.#journal.size ? found : { epoch: 0, sha256: '', at: 0 };
     this.#at = state.at;
@@ -70,7 +71,7 @@ export class RecordedStates {
 
   /**
    * Saves the snapshot when that is due, so that retention can proceed and startup stays fast. A rolled-back
-   * store has an old snapshot, so the journal must always retain an entry with the current state.
+   * database has an old snapshot, so the audit log must always retain an entry with the current state.
    * `recordAgain` MUST append such an entry. The first node that finds this work due does it.
    */
   async keepUp(recordAgain: () => Promise<void>): Promise<void> {

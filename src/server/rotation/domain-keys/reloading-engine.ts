@@ -1,6 +1,6 @@
 /**
- * Handles wrapped keys (tokens) that another API process encrypted under a domain key that this API process
- * has not loaded yet.
+ * Handles stored keys that another API process encrypted under a new domain key (the key that encrypts all
+ * stored key material), which this API process has not loaded yet.
  */
 import {
   type Engine,
@@ -11,7 +11,7 @@ import {
 
 /**
  * Wraps an engine so that a call that fails with `unknown-domain-key` is retried once, after `refresh`. A
- * concurrent call may have loaded the new state, so it is retried even if `refresh` finds no change.
+ * concurrent call may have loaded the new key, so the call is retried even if `refresh` finds no change.
  */
 export function reloadingEngine(engine: Engine, refresh: () => Promise<unknown>): Engine {
   const again = async <N extends MessageName>(name: N, request: RequestOf<N>, error: unknown) => {

@@ -1,7 +1,7 @@
 /**
- * Re-encrypts, page by page, each stored token (a wrapped key or secret) that is under an older domain key.
- * Rows are written by compare-and-set, so concurrent changes are not lost. A row inserted behind the cursor
- * already uses the current key (token-guard.ts).
+ * Re-encrypts, page by page, each stored token (a wrapped key or secret) that is under an older domain key,
+ * the key that encrypts all tokens. Rows are written by compare-and-set, so concurrent changes are not lost.
+ * A row inserted behind the cursor already uses the current key (token-guard.ts).
  */
 
 import { assertDefined } from '../../../base/ids.ts';
@@ -18,7 +18,10 @@ import { bindingOf, type TokenRow, tokenOf, tokenTables } from './token-rows.ts'
 
 export interface RewrapCursor {
   readonly table: TableName;
-  /** The finished tables. They are named, because an update may add or reorder tables during a rotation. */
+  /**
+   * The finished tables. They are listed by name, because an update may add or reorder tables during a
+   * rotation.
+   */
   readonly done?: readonly TableName[];
   /** Rows up to this id are done. */
   readonly after: string;
@@ -76,8 +79,8 @@ export async function rewrapPage(
       const isUnusable = error instanceof TokenError || error instanceof RowError;
       if (isUnusable && limit === 1) return { problem: error.message, ...next };
       if (!(isUnusable || isConflict(error)) || tries === MAX_TRIES) throw error;
-      // A row of the page was changed in the meantime, or is damaged. Halve the page, to skip the row or find
-      // it.
+      // A row of the page was changed in the meantime, or is damaged. Halve the page, to make another
+      // conflict less likely, or to isolate the damaged row.
       limit = Math.ceil(limit / 2);
     }
   }
@@ -129,6 +132,7 @@ async function rewrapTokens(
   }
 }
 
+/** Returns a token's binding: the account, key and usage without which the token cannot be decrypted. */
 async function encodedBinding(
   table: Table<TokenRow>,
   row: Stored<TokenRow>,

@@ -1,6 +1,6 @@
 /**
- * Starts a rotation when the domain key reaches its maximum age, or when an earlier rotation left old keys
- * behind.
+ * Starts a rotation when the domain key, which encrypts all stored key material, reaches its maximum age, or
+ * when an earlier rotation left old keys behind.
  */
 import { DAY_MS } from '../../../base/clock.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
@@ -25,7 +25,7 @@ const CHECK_MS = 3_600_000;
 /** No domain key has this id, so the job skips creating a key and only finishes the earlier rotation. */
 const ROTATED = 0;
 
-/** Checks now and every hour. Returns a function that stops it. */
+/** Checks now and every hour whether a rotation is due. Returns a function that stops the checks. */
 export function startRotationSchedule(parts: ScheduleParts): () => void {
   const checkNow = (): void => {
     beginDueRotation(parts).catch((error: unknown) =>

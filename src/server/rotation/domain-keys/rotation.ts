@@ -1,7 +1,8 @@
 /**
- * The durable job that rotates the domain key. It creates a new key, re-encrypts every stored token (a
- * wrapped key or secret), drops the older keys and erases the old tokens. It resumes after an interruption.
- * Tokens stay usable throughout, because an older key is kept while any stored or in-flight token needs it.
+ * The durable job that rotates the domain key, which encrypts all stored key material. It creates a new key,
+ * re-encrypts every stored token (a wrapped key or secret), drops the older keys and erases the old tokens.
+ * It resumes after an interruption. Tokens stay usable throughout, because an older key is kept while any
+ * stored or in-flight token needs it.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
@@ -24,11 +25,11 @@ export interface RotationParts {
   readonly rows: Rows;
   readonly tables: Tables;
   readonly engine: Engine;
-  /** Makes deleted secrets unrecoverable from the store. */
+  /** Makes deleted secrets unrecoverable from the database. */
   readonly erase: () => Promise<void>;
   /**
    * How long a call may keep using a token after reading it, in milliseconds. It must not be shorter than the
-   * deadline of the engine's client. Default: 15,000.
+   * deadline of the engine's client. The default is 15,000.
    */
   readonly settleMs?: number;
 }
@@ -36,6 +37,9 @@ export interface RotationParts {
 export const ROTATION_JOB = 'rotate-domain-key';
 const SETTLE_MS = 15_000;
 
+/**
+ * In the phase `settle`, the job waits for calls that still use an old token, and then drops the older keys.
+ */
 type Phase = 'rotate' | 're-encrypt' | 'settle' | 'erase';
 interface Progress extends RewrapCursor {
   readonly phase: Exclude<Phase, 'rotate'>;

@@ -1,5 +1,6 @@
 /**
- * Reads and encodes the only row of the table `domain`, which has the sealed domain state and its epoch. See
+ * Reads and encodes the only row of the table `domain`. It has the *domain state*, the list of the server's
+ * top-level keys, *sealed* (encrypted) under the root key, and that state's *epoch* (version number). See
  * docs/internals/formats/domain-state.md, "Row".
  */
 
@@ -20,17 +21,18 @@ export interface StoredState extends SealedState {
   readonly version: number;
 }
 
-/** Returns the hexadecimal SHA-256 that identifies a state in the journal. */
+/** Returns the hexadecimal SHA-256 that identifies a state in the audit log. */
 export const sealedHash = ({ blob }: SealedState): string => hash('sha256', blob, 'hex');
 
 /** Encodes a state as the row of table `domain`. */
 export function encodeState({ epoch, blob }: SealedState, version: number): Row {
   const content = canonicalJson({ epoch, blob: Buffer.from(blob).toString('base64') });
-  // The state is sealed under the root key: it needs no MAC, and its own MAC key is inside.
+  // The row has no MAC: the state's encryption authenticates it, and the key for row MACs is inside the
+  // state.
   return { ...domainRow, version, content: Buffer.from(content), mac: Buffer.alloc(0) };
 }
 
-/** Returns the stored state, or undefined in a new store. */
+/** Returns the stored state, or undefined in a new database. */
 export async function readState(store: Store): Promise<StoredState | undefined> {
   const row = await store.get(domainRow.table, domainRow.id);
   return row && decodeState(row);
@@ -52,8 +54,8 @@ export function decodeState({ version, content }: Pick<Row, 'version' | 'content
   return { epoch, blob: Buffer.from(blob, 'base64'), version };
 }
 
-/** Rejects with DomainError if there is a journal but no domain state. */
+/** Rejects with DomainError if there is an audit log but no domain state. */
 export async function requireStateOfJournal(journal: JournalStore, store: Store): Promise<void> {
-  // A new domain state would hide that the keys of this journal were lost.
+  // Creating a new domain state would hide that the keys of this audit log were lost.
   if ((await journal.readHead()) !== undefined && (await readState(store)) === undefined) throw lostState();
 }

@@ -1,8 +1,9 @@
 /**
- * Keeps tokens (wrapped keys and secrets) under an outdated domain key out of the store. A token could be
- * created just before a rotation and committed after the rotation has scanned its table; retiring the old key
- * would then destroy it. So each commit of a token requires an unchanged domain state. A token under an older
- * key causes a conflict, and the retried call creates a new token.
+ * Keeps tokens (wrapped keys and secrets) out of the database if their *domain key*, the key that encrypts
+ * them, has been replaced. A token could be created just before a rotation and committed after the rotation
+ * has scanned its table; retiring the old key would then destroy it. So each commit of a token requires that
+ * the list of domain keys (the domain state) is unchanged. A token under an older key causes a conflict, and
+ * the retried call creates a new token.
  */
 
 import { domainKeyOf } from '../../../keys/engine/protocol/token-header.ts';
@@ -27,11 +28,13 @@ export interface GuardedDomain {
 }
 
 /**
- * Wraps a store so that committing a new token under an old domain key rejects with StoreError `conflict`.
+ * Wraps the database so that committing a new token under an old domain key rejects with StoreError
+ * `conflict`.
  */
 export function guardTokens(store: Store, domain: GuardedDomain, { tableNamed }: Tables): Store {
   return withCommit(store, (change) => {
-    // This looks at every row, so a write to a table that is not listed is always refused.
+    // `tableNamed` throws for an unknown table. This filter calls it for every row, so a write to such a
+    // table is always refused.
     const tokenRows = (change.put ?? []).filter(({ table }) => tableNamed(table).token !== 'none');
     return tokenRows.length > 0 ? commitTokens(store, domain, change, tokenRows) : store.commit(change);
   });

@@ -1,6 +1,7 @@
 /**
- * Finds the tables whose rows contain a token (a key or secret that is wrapped under a domain key), and each
- * token's binding, which ties it to its row.
+ * Finds the tables whose rows contain a token (a key or secret that is encrypted under one of the server's
+ * domain keys). Also finds each token's *binding*: the owner and usage without which the token cannot be
+ * decrypted.
  */
 
 import type { Binding } from '../../../keys/engine/protocol/binding.ts';
@@ -9,7 +10,7 @@ import type { Table, Tables } from '../../platform/database/table.ts';
 
 /** The part that all rows with a token have in common. */
 export interface TokenRow {
-  /** Base64. */
+  /** The token, in base64. */
   readonly token: string;
 }
 

@@ -19,7 +19,10 @@ const key = structure({ Id: count, Created: text, AgeDays: count });
 export const progressMembers = {
   /** Set while a rotation is running. */
   Rotation: structure({ Phase: text, RowsSeen: count, TokensReEncrypted: count, FailedRuns: count }),
-  /** Set until the secrets are renewed after a rotation of the seal: what the renewal is waiting for. */
+  /**
+   * After a rotation of the seal, the server replaces its own secrets. Until that is done, this describes
+   * what it is waiting for.
+   */
   PendingRenewal: text,
 };
 
@@ -33,7 +36,10 @@ const output = structure(
   ['Rotation', 'PendingRenewal'],
 );
 
-/** Returns the epoch, the ids and ages of the domain keys, and the progress of a running rotation. */
+/**
+ * Returns the epoch (the version of the list of domain keys), the ids and ages of the domain keys, and the
+ * progress of a running rotation.
+ */
 export const describeDomain = ({ domain, rows, clock }: DomainOperationParts) =>
   operatorOperation({
     name: 'DescribeDomain',

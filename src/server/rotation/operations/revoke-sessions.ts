@@ -8,7 +8,9 @@ export const revokeSessions = (domain: Domain) =>
     name: 'RevokeSessions',
     input: structure({}),
     output: structure({
-      /** The epoch of the domain state that has the new session key. */
+      /**
+       * The epoch (version number) of the server's list of top-level keys, which now has the new session key.
+       */
       Epoch: count,
     }),
     readOnly: false,

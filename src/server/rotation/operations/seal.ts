@@ -1,4 +1,7 @@
-/** The operator's operations on the seal: docs/deployment/seal-and-auto-unseal.md. */
+/**
+ * The operator's operations on the seal, which describe it, unseal it, rotate its root key, and add or remove
+ * a *slot* (one way to unseal): docs/deployment/seal-and-auto-unseal.md.
+ */
 
 import { flag, structure } from '../../../base/aws/operator-shapes.ts';
 import { isAgeRecipient } from '../../../base/crypto/age.ts';
@@ -40,7 +43,7 @@ export interface SealParts {
   readonly sealChanges: SealChanges;
   /** Whether the server was restored from a backup, and has not been promoted. */
   isRestoredCopy(): Promise<boolean>;
-  /** See `requireNoDamagedRows`. */
+  /** Rejects if a database row is damaged, because a rotation would make its repair impossible. */
   checkRows(): Promise<void>;
 }
 
@@ -49,12 +52,14 @@ const MAX_SLOTS = 8;
 export function sealOperations({ seal, rows, sealChanges, isRestoredCopy, checkRows }: SealParts) {
   const changes = new TaskQueue();
   const describe = async (change: SealChange): Promise<Description> => {
-    // A drill may share its seal with the real server, and may have older rules.
+    // Refuse the change on a restored server that is not promoted. It may share its seal with the real
+    // server, and may have older rules for multi-party approval.
     if (await isRestoredCopy())
       throw validationError('A restored copy does not change its seal. Run lockholm backup promote first.');
     const state = await seal({ call: 'describe' });
     const effects = await effectsOf(change, state);
     const slot = change.change === 'add' ? change.slot.Kind : change.change === 'remove' && change.id;
+    // An approval is bound to this count, so that it becomes void once this slot has been removed again.
     const removals = state.RemovedSlots.filter(({ Id, Kind }) => Id === slot || Kind === slot).length;
     return {
       effects: [...effects, ...sealChanges.effects],
@@ -62,7 +67,10 @@ export function sealOperations({ seal, rows, sealChanges, isRestoredCopy, checkR
       boundTo: [removals],
     };
   };
-  /** The change is journalled, and its approval is spent, before the seal is written. */
+  /**
+   * Applies a change. The change is recorded in the audit log, and its approval is marked as used, before the
+   * seal is written.
+   */
   const run = (change: SealChange, call: OperatorCall, rowsChange: RowsChange = {}): Promise<SealState> =>
     changes.run(async () => {
       await describe(change);
@@ -120,10 +128,12 @@ export function sealOperations({ seal, rows, sealChanges, isRestoredCopy, checkR
       },
       audit: ['Stolen'],
       async run({ Stolen }, call) {
-        // The rotation cannot end without these rows, so a damaged one must stop it before it begins.
+        // Read the HSM clusters' rows now. The rotation cannot end without them, so a damaged row must stop
+        // it before it begins.
         if ((await hsmFamilies(rows)).length > MAX_FAMILIES)
           throw validationError(`A seal cannot be rotated with more than ${MAX_FAMILIES} clusters of HSMs.`);
-        // An attacker who can write to the database must not be able to keep the stolen seal in use.
+        // Skip the check for damaged rows after a theft. An attacker who can write to the database must not
+        // be able to keep the stolen seal in use.
         if (!Stolen) await checkRows();
         return run({ change: 'rotate' }, call, Stolen ? await announceTheft(call, rows) : {});
       },

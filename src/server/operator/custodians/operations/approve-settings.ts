@@ -8,7 +8,8 @@ import { countWithdrawals } from '../held-settings.ts';
 import type { CustodianParts } from '../parts.ts';
 
 /**
- * Approves the settings that the server has read, but holds back because they differ from the approved ones.
+ * Applies, with multi-party approval, the settings that the server has read, but holds back because they
+ * differ from the approved ones.
  */
 export const approveSettings = (parts: CustodianParts) =>
   operatorOperation({
@@ -29,7 +30,8 @@ export const approveSettings = (parts: CustodianParts) =>
     audit: [],
     async run(_, call) {
       const { stored, settings, effects } = await plan(parts);
-      // Two reloads could change the settings and change them back between the gate's checks.
+      // Compare the effects with the signed ones again. Two reloads could change the settings and change them
+      // back between the checks in gate.ts.
       requireEffects(call.approved, effects);
       await call.commit(
         rulesTable.update(stored, { ...stored.value, settings, serial: stored.value.serial + 1 }),

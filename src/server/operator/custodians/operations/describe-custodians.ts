@@ -9,8 +9,9 @@ import { type GateParts, loadRules } from '../gate.ts';
 export type Custodians = Identity & RulesRecord & { readonly actions: readonly ApprovedAction[] };
 
 /**
- * Returns the custodians' rules and the approved actions. The result is JSON text, because signed statements
- * must keep their form. Without custodians it is `null`.
+ * Returns the rules of multi-party approval, which name the custodians, and the actions that they have
+ * approved. The result is JSON text, because signed requests must keep their form. Without custodians it is
+ * `null`.
  */
 export const describeCustodians = (parts: GateParts) =>
   operatorOperation({

@@ -17,7 +17,10 @@ interface Input {
 const newRules = async ({ Rules }: Input) =>
   (await import('../../../../verify/approvals/rules-file.ts')).parseRules(Rules);
 
-/** Appoints the first custodians, or replaces the rules. No operation removes them. */
+/**
+ * Appoints the first custodians (the people who must approve sensitive operations), or replaces the rules
+ * that name them. No operation removes the rules.
+ */
 export const putRules = (parts: CustodianParts) =>
   operatorOperation({
     name: 'PutRules',
@@ -35,7 +38,8 @@ export const putRules = (parts: CustodianParts) =>
     audit: ['First'],
     async run(input, call) {
       const { stored, rules, settings, effects } = await plan(input, parts);
-      // Two reloads could change the settings and change them back between the gate's checks.
+      // Compare the effects with the signed ones again. Two reloads could change the settings and change them
+      // back between the checks in gate.ts.
       requireEffects(call.approved, effects);
       await call.commit(
         rulesTable.upsert(RULES_ROW, stored, {

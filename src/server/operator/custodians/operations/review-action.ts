@@ -8,7 +8,10 @@ import { rulesTable } from '../../../platform/service/custodians/rules.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { type GateParts, loadRules, noCustodians, signedFile } from '../gate.ts';
 
-/** Records a reviewer's signed finding on an approved action. A finding cannot be replaced. */
+/**
+ * Records a reviewer's signed finding on an action that was run with multi-party approval. A finding cannot
+ * be replaced.
+ */
 export const reviewAction = (parts: GateParts) =>
   operatorOperation({
     name: 'ReviewAction',
@@ -33,7 +36,8 @@ export const reviewAction = (parts: GateParts) =>
         ...file.finding,
         time: call.time,
       };
-      // The finding's signature covers the statement, so a check of only the new entries needs it here.
+      // Include the original request, which the finding's signature covers. A verifier that reads only new
+      // log entries needs it here.
       const { statement, signatures, approvers } = action.value;
       const evidence = { request: id, review, approval: { statement, signatures, approvers } };
       if (Buffer.byteLength(JSON.stringify(evidence)) > ADDITIONAL_MAX)
