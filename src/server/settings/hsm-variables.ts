@@ -4,6 +4,7 @@
  */
 export const HSM_ADDRESSES = 'LOCKHOLM_HSM';
 export const HSM_CLUSTER_ID = 'LOCKHOLM_HSM_CLUSTER_ID';
+export const HSM_CLUSTER_KEY = 'LOCKHOLM_HSM_CLUSTER_KEY';
 export const HSM_TRUST_ANCHOR = 'LOCKHOLM_HSM_TRUST_ANCHOR';
 export const HSM_USER = 'LOCKHOLM_HSM_USER';
 export const HSM_PASSWORD = 'LOCKHOLM_HSM_PASSWORD';
@@ -14,6 +15,7 @@ export const HSM_DEVICE_PIN = 'LOCKHOLM_HSM_DEVICE_PIN';
 export const hsmVariables: readonly string[] = [
   HSM_ADDRESSES,
   HSM_CLUSTER_ID,
+  HSM_CLUSTER_KEY,
   HSM_TRUST_ANCHOR,
   HSM_USER,
   HSM_PASSWORD,
@@ -21,4 +23,3 @@ export const hsmVariables: readonly string[] = [
   HSM_UNLOCK_CODE,
   HSM_DEVICE_PIN,
 ];
-export const HSM_CLUSTER_KEY = 'LOCKHOLM_HSM_CLUSTER_KEY';
