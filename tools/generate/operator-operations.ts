@@ -56,7 +56,7 @@ ${legend('Writes', openlyWritten, guardedWritten)}
 ## All operations
 
 The Approval column gives the name of the action in the approval rules. Each operation that needs approval has a companion operation,
-\`Request<Name>\`, which drafts the request and reveals no more than the inventory. Dry runs need no approval, and neither does deactivating or
+\`Request<Name>\`, which drafts the request and reveals no more than \`inventory\`. Dry runs need no approval, and neither does deactivating or
 renaming an access key. The audit log entries of a [legal order](../audit/legal-orders.md#notify-the-tenant-or-delay-the-notice) become visible to the tenant when the tenant is notified.
 
 | Operations | Reveals | Writes | Approval | In a tenant's audit log |

@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../base/clock.ts';
 import { DAY_MS } from '../../base/clock.ts';
+import { countedEntries } from '../../base/text/counted.ts';
 import { type Gap, listGaps } from '../history/gaps.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { witnessName } from '../platform/audit/log-tree.ts';
@@ -55,7 +56,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       advice:
         'If you have the files, stop the server and put them back. Otherwise find out who removed them, ' +
         'and compare the audit log with your external copy.',
-      detect: ({ audit }) => (audit.missingEntries > 0 ? `${audit.missingEntries} entries` : undefined),
+      detect: ({ audit }) => (audit.missingEntries > 0 ? countedEntries(audit.missingEntries) : undefined),
     },
     AuditLogTampered: {
       alert: 'AuditLogAltered',

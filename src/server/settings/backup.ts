@@ -67,7 +67,7 @@ export const backupRows: readonly SettingRow[] = [
   row('backupDays', {
     takes: '<days>',
     description:
-      'the retention period for point-in-time restore; deleted data stays in the repository for one more day',
+      'the retention period for point-in-time restore; deleted data stays in the repository for this period plus one day',
     default: '7',
     parse: integer(0, 3_650),
     reloads: true,
@@ -78,7 +78,7 @@ export const backupRows: readonly SettingRow[] = [
   row('backupOutage', {
     takes: '<refuse|continue>',
     description:
-      'whether to refuse or continue creating key material while the backup repository cannot be written',
+      'what to do with requests that create key material while the server cannot write to the backup repository: refuse them, or continue without a backup',
     default: 'refuse',
     parse: oneOf(['refuse', 'continue']),
     reloads: true,
@@ -88,7 +88,8 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('backupStopTimeout', {
     takes: '<seconds>',
-    description: 'how long a shutdown waits for the backup to complete; after that, the server exits with 1',
+    description:
+      'how long a shutdown waits for the backup to complete; after that, the server exits with code 1',
     default: '120',
     parse: integer(1, 86_400),
     needsApproval: false,
@@ -118,7 +119,8 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('scrubBudget', {
     takes: '<size>',
-    description: 'how much data the scrub may read from each external bucket in 30 days',
+    description:
+      'how much data the scrub (the check for damage) may read from each external bucket in 30 days',
     default: '10GiB',
     parse: size('0', '1024TiB'),
     reloads: true,

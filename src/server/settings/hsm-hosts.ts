@@ -47,7 +47,7 @@ export const hsmHostRows: readonly SettingRow[] = [
   row('hsmFiles', {
     takes: '<folder>',
     description:
-      'the folder for the files of the server’s own HSMs, outside the sandbox; the server moves them there at startup',
+      'the folder for the files of the HSMs that run on the server, where the sandboxed API process cannot read them; the server moves existing files there at startup',
     default: '',
     defaultText: '<data>-hsm-files, or else the data folder',
     parse: optionalPath,

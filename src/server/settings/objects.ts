@@ -67,7 +67,7 @@ export const objectRows: readonly SettingRow[] = [
   }),
   row('objectsGraceDays', {
     takes: '<days>',
-    description: 'how long deleted content stays in the external bucket',
+    description: 'how long the content of deleted objects stays in the bucket for --objects',
     default: String(DEFAULT_GRACE_DAYS),
     parse: integer(1, 3_650),
     needsApproval: true,

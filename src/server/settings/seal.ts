@@ -31,7 +31,8 @@ export const sealRows: readonly SettingRow[] = [
   }),
   row('sealCommand', {
     takes: '<command>',
-    description: 'a shell command that prints the unseal key, for auto-unseal with a command slot',
+    description:
+      'a shell command that prints the unseal key, for auto-unseal; the seal must have a slot of the kind `command`',
     default: '',
     defaultText: 'none',
     parse: optionalText,
@@ -42,7 +43,8 @@ export const sealRows: readonly SettingRow[] = [
   }),
   row('sealPkcs11', {
     takes: '<uri>',
-    description: 'the PKCS#11 URI of the token and key, for auto-unseal with a pkcs11 slot',
+    description:
+      'the PKCS#11 URI of the token and key, for auto-unseal; the seal must have a slot of the kind `pkcs11`',
     default: '',
     defaultText: 'none',
     parse: optionalKeyUri,
@@ -54,7 +56,7 @@ export const sealRows: readonly SettingRow[] = [
   row('recoveryFolder', {
     takes: '<folder>',
     description:
-      'the recovery folder, in which `lockholm doctor` checks the copy of the seal; its disk does not need to stay connected',
+      'the recovery folder, which contains the copy of the seal that `lockholm doctor` checks; its disk does not need to stay connected',
     default: '',
     defaultText: 'none',
     parse: optionalPath,

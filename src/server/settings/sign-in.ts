@@ -62,13 +62,14 @@ export const signInRows: readonly SettingRow[] = [
     ...none,
     takes: '<text>',
     description:
-      'the client secret of a public client, which Google requires; the server publishes this value',
+      'the OIDC client secret, for providers such as Google that require one from public clients; the server publishes this value, so it is not confidential',
     parse: optional(word),
   }),
   row('signInClaim', {
     ...facts,
     takes: '<claim>',
-    description: 'the token claim that contains the user’s name; an email address must be verified',
+    description:
+      'the token claim that contains the user’s name; with `email`, the identity provider must have verified the address',
     default: 'email',
     parse: word,
   }),
@@ -76,7 +77,7 @@ export const signInRows: readonly SettingRow[] = [
     ...facts,
     takes: '<number>',
     description:
-      'the company’s account: SSO users are offered its roles, and its administrators can offboard users',
+      'the ID of the company’s account; SSO users choose from this account’s roles, and its administrators can offboard users',
     defaultText: 'the first account',
     parse: account,
   }),

@@ -58,7 +58,7 @@ export const storeRows: readonly SettingRow[] = [
   row('storeSize', {
     takes: '<size>',
     description:
-      'the disk space available to the database, used to throttle request floods and to warn before it is full',
+      'the disk space available to the database; the server uses this value to throttle request floods, and to warn before the disk is full',
     default: '0',
     defaultText: 'not known',
     parse: optionalSize,

@@ -69,7 +69,7 @@ export const settingRows: readonly SettingRow[] = [
   row('publicUrl', {
     takes: '<url>',
     description:
-      'the URL at which clients reach the server, used in join files and in the certificate of --tls auto',
+      'the URL at which clients reach the server; it is written into join files, and into the certificate that --tls auto creates',
     default: '',
     defaultText: 'derived from --listen',
     parse: httpsOrigin,
@@ -91,7 +91,7 @@ export const settingRows: readonly SettingRow[] = [
   row('adminPeers', {
     takes: '<host:port>',
     description:
-      'a DNS name that resolves to the --admin-listen addresses of all nodes; a node then reports unready if it alone loses the database',
+      'a DNS name that resolves to the --admin-listen addresses of all nodes; a node that cannot reach the database then fails /readyz if another node still can',
     default: '',
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
@@ -105,7 +105,7 @@ export const settingRows: readonly SettingRow[] = [
   row('dev', {
     takes: '',
     description:
-      'development mode, for tests only: accept any access key and signature; this permanently marks the data folder',
+      'development mode, for tests only: accept any access key and signature; the data folder is permanently marked as a development folder',
     default: 'off',
     parse: flag,
     needsApproval: false,
@@ -209,7 +209,7 @@ export const settingRows: readonly SettingRow[] = [
   row('auditBudget', {
     takes: '<size>',
     description:
-      'the daily audit log space for each account’s denied requests, and for its unsigned requests',
+      'how much each account’s denied requests, and separately its unsigned requests, may add to the audit log per day before they are throttled',
     default: '1GiB',
     parse: size('1MiB', '65536GiB'),
     reloads: true,
@@ -264,7 +264,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('jsonValues', {
     takes: '<number>',
-    description: 'the maximum number of names and values in one JSON request',
+    description: 'the maximum number of member names and values in the JSON body of one request',
     default: '20000',
     parse: integer(20_000, 1_000_000),
     needsApproval: false,
@@ -346,7 +346,8 @@ export const settingRows: readonly SettingRow[] = [
   xksAllowListRow,
   row('hsmNetwork', {
     takes: '<network>',
-    description: 'the loopback network from which HSM addresses are assigned: 127.0.0.0/16 to 127.255.0.0/16',
+    description:
+      'the loopback network from which HSM addresses are assigned: any /16 network within 127.0.0.0/8',
     default: '127.96.0.0/16',
     parse: loopbackNetwork,
     needsApproval: false,

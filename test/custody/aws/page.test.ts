@@ -14,6 +14,20 @@ test('the demo uses each of the six ways, and no resource is counted twice', () 
   assert.match(awsPage(demo), /Not encrypted: 3 resources\. Not known: 1 resource\./);
 });
 
+test('the page explains the answers and counts that could be misread', () => {
+  const page = awsPage(demo);
+  assert.match(page, /restoring a backup of your CloudHSM cluster, or the data is not encrypted/);
+  assert.match(page, /Possibly used by 2 resources\. This is evidence, not proof/);
+  assert.doesNotMatch(page, /becomes <span class="level for-ever"/);
+  assert.deepEqual(
+    compareOptions(demo).flatMap(({ name, ifStatementsHold }) =>
+      ifStatementsHold === 'not-known' ? name : [],
+    ),
+    ['Imported key material (BYOK)', 'Key exported from CloudHSM'],
+  );
+  assert.match(page, /For imported and exported keys, it is not known/);
+});
+
 test('an account without data still sees all six ways with their prices', () => {
   const empty = { ...demo, resources: [], keys: [], findings: [] };
   assert.equal(awsPage(empty).match(/Not found in use/g)?.length, 6);

@@ -71,7 +71,7 @@ test('a lost server is restored from an on-demand backup and the seal', async ()
 
   const made = await succeeds('backup', 'create', path('backup'), '--data', server.data);
   assert.match(made, /^Backup \S+ is in .*\/backup\.$/m);
-  assert.match(await succeeds('backup', 'list', '--data', server.data), /Complete/);
+  assert.match(await succeeds('backup', 'list', '--data', server.data), /on-demand .* Complete/);
   assert.match(await succeeds('backup', 'verify', path('backup')), /^undamaged +yes/m);
   const twice = await lockholm([
     'backup',

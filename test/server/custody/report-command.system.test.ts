@@ -88,6 +88,7 @@ test('the text report of one subject fits one screen of 80 columns', async () =>
       /^ {2}A government in the EU /m,
       /^ {2}External principals +No /m,
       /^The report makes assumptions about: .*^To declare more: lockholm custody declare --law LAW --provider NAME$/ms,
+      /^LAW is the operator’s jurisdiction, such as DE\. NAME is the hosting provider\.$/m,
     ])
       assert.match(shown, wanted);
   // The letters of the JSON are in no text for people.

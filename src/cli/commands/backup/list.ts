@@ -16,7 +16,7 @@ export function registerList(backup: Command): void {
       ['BACKUP', 'KIND', 'FROM', 'STATUS', 'DOMAIN KEYS', 'PATH'],
       listed.Backups.map((each) => [
         each.BackupId,
-        each.Kind,
+        each.Kind === 'snapshot' ? 'on-demand' : each.Kind,
         each.Created,
         isPlaceholder(each) ? 'May exist' : statusOf(each),
         each.DomainKeys.join(' '),

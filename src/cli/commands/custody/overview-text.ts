@@ -12,6 +12,8 @@ import { shortName } from '../../../server/custody/report/text.ts';
 import { namesOf } from '../../../server/custody/text/party-names.ts';
 import { paragraph, section, splitTable, textTable } from '../../terminal/text-layout.ts';
 
+const SSE_S3_NOTE = 'sse-s3:ACCOUNT is the key that S3 uses for that account’s default encryption (SSE-S3).';
+
 /** Returns the findings and a table of who has access. A table that is too wide is split into several. */
 export function overviewText(subjects: readonly SubjectReport[], width: number): readonly string[] {
   const { columns, rows } = overviewOf(subjects);
@@ -37,6 +39,7 @@ export function overviewText(subjects: readonly SubjectReport[], width: number):
       width,
     ),
     ...splitTable(cells, 1, width).flatMap((table) => [...textTable(table, width), '']),
+    ...(subjects.some(({ kind }) => kind === 's3-root') ? [...paragraph(SSE_S3_NOTE, width), ''] : []),
     ...assumptionNotes(subjects).flatMap((note) => [...paragraph(note, width), '']),
   ];
 }

@@ -35,7 +35,7 @@ export function registerWhoCan(policy: Command): void {
       Arn,
       Access: Access.filter((entry) => named.has(entry) || OPEN_TO_ALL.includes(entry.Principal)),
     };
-    if (json) printJson(listed);
+    if (json) printJson({ Arn, Access: listed.Access.map(({ Grant: _, ...entry }) => entry) });
     else if (listed.Access.length === 0)
       print(
         `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${listed.Arn}.`,
@@ -43,9 +43,9 @@ export function registerWhoCan(policy: Command): void {
     else
       printTable(
         ['PRINCIPAL', 'HOW', 'CONDITIONS'],
-        listed.Access.map(({ Principal, Through, Conditions }) => [
+        listed.Access.map(({ Principal, Through, Grant, Conditions }) => [
           Principal,
-          Through.join(', then ') || 'directly',
+          [...Through, ...(Grant ? ['by a grant'] : [])].join(', then ') || 'directly',
           Conditions.join('; ') || 'none',
         ]),
       );

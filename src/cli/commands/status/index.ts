@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { DAY_MS } from '../../../base/clock.ts';
 import { lockholmVersion } from '../../../base/files/version.ts';
+import { counted, countedEntries } from '../../../base/text/counted.ts';
 import type { Status } from '../../../server/operator/operations/get-status.ts';
 import { serverProblems } from '../../../server/operator/problems.ts';
 import { commandLine } from '../../client/command-line.ts';
@@ -233,10 +234,13 @@ function domainText({ Domain }: Status): readonly string[] {
 function journalText({
   Journal: { Entries, LastEntry, MissingEntries, Throttled },
 }: Status): readonly string[] {
-  const held = LastEntry === undefined ? 'empty' : `${Entries} entries, the last at ${LastEntry}`;
+  const held = LastEntry === undefined ? 'empty' : `${countedEntries(Entries)}, the last at ${LastEntry}`;
   const lines = Throttled === undefined ? [held] : [held, `THROTTLED: ${Throttled}`];
   if (MissingEntries === undefined) return lines;
-  return [...lines, `TRUNCATED before this start: ${MissingEntries} entries are gone from its end`];
+  return [
+    ...lines,
+    `TRUNCATED before this start: ${counted(MissingEntries, 'entry is', 'entries are')} gone from its end`,
+  ];
 }
 
 function jobsText({ Jobs }: Status): readonly string[] {

@@ -143,10 +143,10 @@ export const legalFacts: readonly DatedFact[] = [
   },
   {
     about: 'FISA, section 702',
-    says: 'It lapsed on 12 June 2026, and its certifications run until about March 2027. No later change was found.',
+    says: 'It lapsed on 12 June 2026, and its certifications run until about March 2027. No source later than June 2026 was found, so check whether the law has changed since.',
     source: '50 USC 1881a; press reports on its lapse',
     url: 'https://www.law.cornell.edu/uscode/text/50/1881a',
-    dated: 'June 2026',
+    dated: `June 2026; ${READ}`,
   },
   {
     about: 'Transfers from the EU',

@@ -16,6 +16,8 @@ import type { AwsReport } from '../evaluate/report.ts';
 export interface ComparedOption extends ProtectionText, TwoLevels {
   /** The number of the report's resources that use it. */
   readonly resources: number;
+  /** Set if `resources` is inferred from evidence, because AWS does not report this option. */
+  readonly isInferred?: true;
   readonly price: string;
 }
 
@@ -52,6 +54,7 @@ export function compareOptions({ resources, findings, remedies }: AwsReport): re
     {
       ...way('exported', `${PER_KEY}, and $${prices.hsm.usd.toFixed(2)} for each hour that the HSM ran`),
       name: 'Key exported from CloudHSM',
+      isInferred: true,
       material: 'AWS, in KMS, and anyone who has a copy. The HSM no longer protects the key',
     },
     way('cloudhsm', priceOfStore('cloudhsm')),

@@ -11,7 +11,7 @@ import type { Move } from '../evaluate/moves.ts';
 import { type AwsRemediation, priceNote } from '../evaluate/remediations.ts';
 import type { AwsReport } from '../evaluate/report.ts';
 import { type DatedFact, legalNote } from '../evaluate/sources.ts';
-import { compareOptions } from './encryption-options.ts';
+import { type ComparedOption, compareOptions } from './encryption-options.ts';
 import {
   changesTitle,
   changeText,
@@ -45,6 +45,13 @@ const MOST_CHANGES = 25;
 const MOST_ROWS = 500;
 const POSSIBLE = 'Technically possible';
 const STATED = "If AWS's statements are true";
+
+/** The answers whose meaning on this page differs from their meaning in the report on a Lockholm server. */
+const awsMeanings: Readonly<Partial<Record<Level, string>>> = {
+  'for-ever':
+    'AWS can obtain the key, or can keep using it by restoring a backup of your CloudHSM cluster, or the data is not encrypted. You cannot revoke that access.',
+  no: 'AWS states that its staff have no access. You cannot verify that.',
+};
 
 export const awsPage = (report: AwsReport): string =>
   html`<!doctype html>
@@ -131,7 +138,14 @@ function picture({ resources }: AwsReport): Html {
   return html`<h2>Number of resources by answer</h2>
 <div class="chart"><div><b>${POSSIBLE}</b><small>AWS writes and runs the software.</small></div>${bar('possible')}
 <div><b>${STATED}</b><small>This also assumes that AWS does not change its software.</small></div>${bar('ifStatementsHold')}</div>
-<div class="legend">${shown.map((level) => html`${statedChip(level)}<span class="soft">${level === 'no' ? 'AWS states that its staff have no access. You cannot verify that.' : levelStyles[level].meaning}</span>`)}</div>`;
+<div class="legend">${shown.map((level) => html`${statedChip(level)}<span class="soft">${awsMeanings[level] ?? levelStyles[level].meaning}</span>`)}</div>`;
+}
+
+function usageText({ resources, isInferred }: ComparedOption): string {
+  if (resources === 0) return 'Not found in use';
+  return isInferred
+    ? `Possibly used by ${count(resources, 'resource')}. This is evidence, not proof, so the list of resources shows this option as imported key material (BYOK).`
+    : `Used by ${count(resources, 'resource')}`;
 }
 
 function comparison(report: AwsReport): Html {
@@ -145,7 +159,7 @@ function comparison(report: AwsReport): Html {
     'Price',
   ];
   const rows = compareOptions(report).map((way) => [
-    html`${way.name}<small>${way.resources > 0 ? `Used by ${count(way.resources, 'resource')}` : 'Not found in use'}</small>`,
+    html`${way.name}<small>${usageText(way)}</small>`,
     chip(way.possible),
     statedChip(way.ifStatementsHold),
     way.material,
@@ -160,6 +174,7 @@ function comparison(report: AwsReport): Html {
   return html`<h2 id="ways">The six encryption options on AWS</h2>
 <p>With all six options, AWS's software uses the key and sees the plaintext. Only an external key store lets you revoke that access without AWS's cooperation. Even that does not apply to volumes and databases, <a href="#data-keys">whose data keys AWS holds</a>.</p>
 ${table(head, rows)}${others.length > 0 ? html`<p>The table does not include these resources. ${others.join(' ')}</p>` : ''}
+<p class="soft">For imported and exported keys, it is not known whether AWS staff can use the key. KMS protects them like any other key, but their key material has also been outside KMS, and this report cannot tell who has a copy.</p>
 <p class="soft">The data is often less protected than its key. AWS's statement about its operators names KMS, Lambda, EKS and Nitro instances,
 so even if the statement is true, the answer for data in S3 is "${levelText('for-now')}" at best, and for RDS "${levelText('for-ever')}".
 For EBS volumes it is not known, because instance types are not examined. A bucket is evaluated by its default encryption for new objects, and older objects may be less protected. ${priceNote}</p>`;
@@ -231,7 +246,7 @@ function unencryptedByKind({ resources }: AwsReport): Html {
 
 const remediationCard = ({ title, what, becomes, price, doesNotStop, page, policy }: AwsRemediation): Html =>
   html`<div class="card"><h3>${title}</h3><p>${what}</p>
-${becomes ? html`<p>For new data, the answer becomes ${chip(becomes)}</p>` : ''}
+${becomes ? html`<p>${becomes === 'for-ever' ? 'This does not improve the answer. Even for new data, it is' : 'For new data, the answer becomes'} ${chip(becomes)}</p>` : ''}
 <p><b>Price:</b> ${price}.</p><p><b>Limitations:</b> ${doesNotStop}</p>
 ${page ? html`<p class="soft">For instructions, see ${page} in Lockholm's documentation.</p>` : ''}${policy ? html`<code>${JSON.stringify(policy)}</code>` : ''}</div>`;
 

@@ -21,6 +21,8 @@ export interface Assumption {
   readonly declare: string;
 }
 
+export type DeclareOption = '--law LAW' | '--provider NAME' | '--law owner=LAW';
+
 interface Topic extends Omit<Assumption, 'names' | 'declare'> {
   readonly names: (facts: readonly Fact[]) => readonly string[];
   readonly declare: (name: string) => string;
@@ -46,7 +48,7 @@ export const isHostingAssumed = (all: readonly Assumption[], host: string): bool
  * Returns the options of `lockholm custody declare` that the main parties still need, the most important
  * first.
  */
-export function missingOptions(all: readonly Assumption[]): readonly string[] {
+export function missingOptions(all: readonly Assumption[]): readonly DeclareOption[] {
   const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
   const options = [
     // Skip `root`. Once administrators are named, it stands for their predecessors, to whom a new

@@ -6,7 +6,7 @@
 import type { Question } from '../../../custody/evaluate-facts.ts';
 import { levelOfVerdict, levelText } from '../../../custody/levels.ts';
 import type { SubjectKind } from '../collect/found-subject.ts';
-import { missingOptions, topicText } from '../model/assumptions.ts';
+import { type DeclareOption, missingOptions, topicText } from '../model/assumptions.ts';
 import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
 import { namesOf } from '../text/party-names.ts';
 import { exposedText } from './exposure.ts';
@@ -118,10 +118,19 @@ export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly strin
  * Returns the hint on how to declare more. It names options, because `custody declare` without any would only
  * repeat the main questions.
  */
-const howToDeclare = (options: readonly string[]): string =>
+const howToDeclare = (options: readonly DeclareOption[]): readonly string[] =>
   options.length > 0
-    ? ['To declare more: lockholm custody declare', ...options.slice(0, 2)].join(' ')
-    : 'For the commands that declare the rest: lockholm custody report --details';
+    ? [
+        ['To declare more: lockholm custody declare', ...options].join(' '),
+        options.map((option) => optionMeanings[option]).join(' '),
+      ]
+    : ['For the commands that declare the rest: lockholm custody report --details'];
+
+const optionMeanings: Readonly<Record<DeclareOption, string>> = {
+  '--law LAW': 'LAW is the operator’s jurisdiction, such as DE.',
+  '--provider NAME': 'NAME is the hosting provider.',
+  '--law owner=LAW': 'For the owner of the data, give its own jurisdiction, such as owner=FR.',
+};
 
 /** Summarises the assumptions in one sentence, followed by the command that replaces them. */
 export const assumedText = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = false): readonly string[] =>
@@ -129,9 +138,11 @@ export const assumedText = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = 
     ? []
     : [
         `The report makes assumptions about: ${namesOf(unknown.map(({ about }) => topicText(about)))}.`,
-        isForTenant
-          ? 'Declare your own jurisdiction with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.'
-          : howToDeclare(missingOptions(unknown)),
+        ...(isForTenant
+          ? [
+              'Declare your own jurisdiction with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.',
+            ]
+          : howToDeclare(missingOptions(unknown).slice(0, 2))),
       ];
 
 /** Returns the line above a report that simulates a stopped server. */

@@ -1,6 +1,7 @@
 /** The operator operation that lists who has, or could obtain, a permission on a resource. */
 
 import { listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
+import type { AccessStep } from '../../custody/collect/callers/access-path.ts';
 import type { Reporter } from '../../custody/report/reporter.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
@@ -11,19 +12,29 @@ export type ListedAccess = ValueOf<typeof output>;
 const output = structure({
   Arn: text,
   Access: listOf(
-    structure({
-      /**
-       * An ARN, `issuer HOST`, `any account` or `anybody`. The ARN of a root stands for its whole account.
-       */
-      Principal: text,
-      /** The steps that the principal must take first. Empty if it has the permission itself. */
-      Through: listOf(text),
-      Conditions: listOf(text),
-    }),
+    structure(
+      {
+        /**
+         * An ARN, `issuer HOST`, `any account` or `anybody`. The ARN of a root stands for its whole account.
+         */
+        Principal: text,
+        /** The steps that the principal must take first. Empty if it has the permission itself. */
+        Through: listOf(text),
+        Conditions: listOf(text),
+        /** The ID of the KMS grant that allows the action itself, if the path depends on one. */
+        Grant: text,
+      },
+      ['Grant'],
+    ),
   ),
 });
 const subject = { type: 'string', min: 1, max: 2_048 } as const;
 const action = { type: 'string', pattern: '(kms|s3|ec2|ebs):[A-Za-z0-9]+' } as const;
+
+function grantOf(steps: readonly AccessStep[]): { readonly Grant?: string } {
+  const grant = steps.find(({ effect }) => effect === 'reads')?.permits.find(({ kind }) => kind === 'grant');
+  return grant ? { Grant: grant.id } : {};
+}
 
 /**
  * Lists the principals that could perform an action, or give themselves permission to, and the conditions
@@ -43,6 +54,7 @@ export const listAccess = (whoCan: Reporter['whoCan'], rows: Rows) =>
       call.record.resources.push(arn);
       const Access = Array.from(paths, ([Principal, steps]) => ({
         Principal,
+        ...grantOf(steps),
         Through: steps.flatMap(({ effect, action, to }) => {
           if (effect === 'reads') return [];
           return effect === 'becomes' ? `as ${to}` : action;

@@ -4,6 +4,7 @@
 
 import type { Command } from 'commander';
 import { pemOfSpki } from '../../../../base/crypto/public-key.ts';
+import { countedEntries } from '../../../../base/text/counted.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { writeNewFile } from '../../../terminal/file-arguments.ts';
@@ -49,7 +50,7 @@ async function save(options: Options): Promise<Answer> {
   return {
     data: { 'hsm-id': saved.hsmId, entries: saved.entries, last: saved.last, path, 'public-key': keyPath },
     text:
-      `${saved.entries} entries of ${saved.hsmId}, up to ${saved.last}, are in ${path}. To check them without any HSM:\n` +
+      `Saved ${countedEntries(saved.entries)} of ${saved.hsmId}, up to ${saved.last}, in ${path}. To check the file without any HSM:\n` +
       `  lockholm hsm audit verify ${quoteForShell(path)} --public-key ${quoteForShell(keyPath)}`,
   };
 }

@@ -82,11 +82,13 @@ async function verify(options: Options, file = ''): Promise<Answer> {
   const end = journal
     ? `Your account's log confirms them up to ${journal.confirmed}.${later}`
     : 'The file cannot prove that there are no other entries.';
+  const checked =
+    entries.length === 1
+      ? `The only entry, ${first.sequence}, is`
+      : `${entries.length} entries, ${first.sequence} to ${last.sequence}, follow each other and are`;
   return {
     data: { entries: entries.length, first: first.sequence, last: last.sequence, signed, identity, journal },
-    text:
-      `${entries.length} entries, ${first.sequence} to ${last.sequence}, follow each other and are signed by the HSM with ` +
-      `the identity ${identity}.${open} ${end}`,
+    text: `${checked} signed by the HSM with the identity ${identity}.${open} ${end}`,
   };
 }
 

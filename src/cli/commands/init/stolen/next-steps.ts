@@ -110,7 +110,7 @@ export function showCompletion(
   const main = ownAccounts.find((account) => account !== FIRST_ACCOUNT) ?? ownAccounts[0];
   if (main === undefined) return;
   paragraph(
-    'After the next step, also secure the first account:',
+    `Start with the command on the last line, which secures account ${main}. Afterwards, secure account ${FIRST_ACCOUNT}:`,
     ownAccounts.filter((account) => account !== main).map(secure),
   );
   paragraph(`Next, secure account ${main}:`, [[...start, useProfiles, secure(main)].join(' && ')]);

@@ -11,11 +11,12 @@ import type { CoveredAction } from '../../../../verify/approvals/rules.ts';
 /** What an operator may see without approval. */
 export const openlyRevealed = {
   nothing: 'only the result of the operation',
-  server: 'the state of the server, its backups and its orders',
+  server: 'the state of the server, its backups and its legal orders',
   inventory: 'the names, usage and permissions of accounts, users, keys, buckets, volumes and clusters',
   log: 'the audit log, whose entries name the resources that calls have used, including objects',
-  damage: 'the names of objects, rows and files that are damaged or missing',
-  released: 'what an approved action has released, and nothing before that approval',
+  damage: 'the names of objects, database rows and files that are damaged or missing',
+  released:
+    'the status of a legal order; its list of items and its archive only after the order has been approved',
 } as const;
 
 /** What an operator may see only with approval, on a server with custodians. */
@@ -28,16 +29,19 @@ export const guardedRevealed = {
 export const openlyWritten = {
   nothing: 'only its own audit log entry',
   server: "the server's own state and files, in places that the caller does not choose",
-  'lone-snapshot': 'a new folder inside the folder set by `on-demand-backups`',
-  account: 'limits or records of one account, without giving access to its data or destroying any',
-  sessions: 'the sessions of all accounts, which it can only end',
-  development: 'everything, but it exists only with `--dev`, where there are no custodians',
+  'lone-snapshot':
+    'an on-demand backup (formerly called a lone snapshot), in a new subfolder of the folder that `on-demand-backups` names',
+  account:
+    "one account's limits or records; the operation neither gives access to the account's data nor destroys data",
+  sessions: 'the sessions of all accounts; the operation can end sessions, but cannot create them',
+  development: 'any data; the operation exists only in development mode (`--dev`), which has no custodians',
 } as const;
 
 /** What an operator may change only with approval, on a server with custodians. */
 export const guardedWritten = {
-  access: 'who has access to one account',
-  safeguards: 'what protects all tenants: the seal, rules, settings, backups, log, clock or notices',
+  access: 'the credentials, policies or status that determine who can access one account',
+  safeguards:
+    'the controls that protect all tenants: the seal, approval rules, settings, backups, audit log, clock, or notices of legal orders',
 } as const;
 
 type OpenlyRevealed = keyof typeof openlyRevealed;
