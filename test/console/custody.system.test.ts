@@ -196,7 +196,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   const printed = await page.locator('.custody-report').innerText();
   assert.match(
     printed,
-    /You run this server on a machine of Example Cloud.*Default encryption.*alias\/payroll.*Finding 1: Public/s,
+    /You run this server on a machine rented from Example Cloud.*Default encryption.*alias\/payroll.*Finding 1: Public/s,
   );
   assert.doesNotMatch(printed, /thief-of|operator-as-one|authority:|data-folder|service-account/);
   const saved = process.env.CONSOLE_SCREENSHOTS;
