@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { storePath } from '../src/base/files/data-files.ts';
+import { databasePath } from '../src/base/files/data-files.ts';
 import { replaceFileDurably } from '../src/base/files/durable-file.ts';
 import { callOperator } from '../src/cli/client/operator-client.ts';
 import { lockholm } from '../test/support/command-line.ts';
@@ -289,7 +289,7 @@ const began = performance.now();
 await withServer(async (server) => {
   const target = targetOf(server);
   console.log(`${calls} past calls, ${objects} objects, ${keys} keys`);
-  console.log(`database: ${Math.round(statSync(storePath(data)).size / 2 ** 20)} MiB`);
+  console.log(`database: ${Math.round(statSync(databasePath(data)).size / 2 ** 20)} MiB`);
   console.log(`start: ${((performance.now() - began) / 1000).toFixed(1)} s, ${peakMib(server.pid)} MiB`);
   // A start continues in the background.
   await delay(SETTLE_MS);

@@ -8,7 +8,7 @@
 import { hash, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { objectsPath, storePath } from '../src/base/files/data-files.ts';
+import { databasePath, objectsPath } from '../src/base/files/data-files.ts';
 import { assertDefined } from '../src/base/ids.ts';
 import { engineAuthenticator } from '../src/server/platform/database/engine-authenticator.ts';
 import { decodeRow, encodeContent } from '../src/server/platform/database/row-content.ts';
@@ -34,7 +34,7 @@ export async function addCopies(data: string, source: string, ids: Iterator<stri
   const engines = closing.adopt(await startEngines({ domain: false, seal: join(data, 'seal') }), (open) =>
     open.stop(),
   );
-  const db = closing.use(connect(storePath(data)));
+  const db = closing.use(connect(databasePath(data)));
   const reads = new Reads(db);
   const row = reads.get(objectTable.name, source);
   await engines.loadDomain(

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { historyPath, journalPath, storePath } from '../src/base/files/data-files.ts';
+import { databasePath, historyPath, journalPath } from '../src/base/files/data-files.ts';
 import { OPERATOR_ACCOUNT } from '../src/base/ids.ts';
 import { HASH_SIZE, rootOf } from '../src/base/tlog/merkle.ts';
 import { blankTile, TILE_WIDTH, TreeEdge } from '../src/base/tlog/tiles.ts';
@@ -39,7 +39,7 @@ const PREFIX = 'filler';
 export async function addPastCalls(data: string, calls: number, seal = join(data, 'seal')): Promise<void> {
   await using closing = new AsyncDisposableStack();
   const engines = closing.adopt(await startEngines({ domain: false, seal }), (open) => open.stop());
-  const store = closing.adopt(await openSqliteStore(storePath(data)), (open) => open.close());
+  const store = closing.adopt(await openSqliteStore(databasePath(data)), (open) => open.close());
   await engines.loadDomain((await readState(store))?.blob ?? Buffer.alloc(0));
   const authenticator = engineAuthenticator(engines.engine);
   const rows = await openRows(store, authenticator, { cacheRows: 1 });

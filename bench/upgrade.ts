@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { storePath } from '../src/base/files/data-files.ts';
+import { databasePath } from '../src/base/files/data-files.ts';
 import { earlierPackage } from '../test/support/earlier-release.ts';
 import { startProcess } from '../test/support/server.ts';
 import { credentialsIn, programIn } from './contenders/lockholm.ts';
@@ -48,7 +48,7 @@ const s3 = async (method: string, name: string, headers = {}, body = '') =>
   text(await send(target, s3Message(method, `/${BUCKET}/${name}`, headers), Buffer.from(body)));
 /** Stores an object whose content is its name. */
 const put = (name: string) => s3('PUT', name, { 'x-amz-server-side-encryption': 'aws:kms' }, name);
-const databaseSize = (): string => `${Math.round(statSync(storePath(data)).size / 2 ** 20)} MiB`;
+const databaseSize = (): string => `${Math.round(statSync(databasePath(data)).size / 2 ** 20)} MiB`;
 
 async function untilItWorks(work: () => Promise<unknown>): Promise<void> {
   for (;;)

@@ -74,7 +74,7 @@ export const areas: readonly Area[] = [
 ];
 
 /** Returns the path of the navigation's entry that a page belongs to. */
-export const linkAbove = (page: string): string | undefined =>
+export const navigationLinkOf = (page: string): string | undefined =>
   areas
     .flatMap(({ links }) => links.map(({ path }) => path))
     .filter((path) => page === path || page.startsWith(`${path}/`))

@@ -78,7 +78,7 @@ export function bounds(
   subject: PolicySubject,
   policies: Pick<Policies, 'identity' | 'resource' | 'boundary' | 'grant'>,
 ): Bounds {
-  const rounding = new Rounding(set);
+  const rounding = new OpenTestResolver(set);
   const decideIf = (favoured: Favoured) => {
     const round = (policy: CompiledPolicy) => rounding.round(policy, favoured);
     return decide(rounding.request, subject, {
@@ -128,7 +128,7 @@ const partsOf = (statement: CompiledStatement) => parts.getOrInsertComputed(stat
  * Rewrites policies so that each open test is forced to true or false, and collects descriptions of those
  * tests.
  */
-class Rounding {
+class OpenTestResolver {
   readonly request: AccessRequest;
   readonly conditions = new Set<string>();
   readonly #set: RequestSet;

@@ -25,13 +25,13 @@ export type Comparison = (
 ) => boolean | undefined;
 
 /** The implementation of one operator. */
-interface OperatorRow {
+interface OperatorImplementation {
   /** Whether the value is valid for this operator in a policy. */
   readonly accepts: (value: string) => boolean;
   readonly compile: (value: string, variables: boolean) => Comparison;
 }
 
-export interface ConditionOperator extends OperatorRow {
+export interface ConditionOperator extends OperatorImplementation {
   readonly quantifier: 'ForAllValues' | 'ForAnyValue' | undefined;
   /** Whether the operator negates another one, as StringNotEquals does. */
   readonly negated: boolean;
@@ -45,7 +45,7 @@ const PARSE_STEPS = 100;
 const always = (): boolean => true;
 
 /** A string comparison that supports policy variables. */
-const text = (wildcards: boolean): OperatorRow => ({
+const text = (wildcards: boolean): OperatorImplementation => ({
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compilePattern(expected, { wildcards, variables });
@@ -60,7 +60,7 @@ const text = (wildcards: boolean): OperatorRow => ({
   },
 });
 
-const ignoringCase: OperatorRow = {
+const ignoringCase: OperatorImplementation = {
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compilePattern(expected, { wildcards: false, variables });
@@ -76,7 +76,7 @@ const ignoringCase: OperatorRow = {
   },
 };
 
-const arn: OperatorRow = {
+const arn: OperatorImplementation = {
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compileArnPattern(expected, variables);
@@ -107,7 +107,7 @@ function parseDate(value: string): number | undefined {
 const ordered = (
   parse: (value: string) => number | undefined,
   holds: (value: number, limit: number) => boolean,
-): OperatorRow => ({
+): OperatorImplementation => ({
   accepts: (value) => parse(value) !== undefined,
   compile: (expected) => {
     const limit = parse(expected);
@@ -119,19 +119,19 @@ const ordered = (
   },
 });
 
-const bool: OperatorRow = {
+const bool: OperatorImplementation = {
   accepts: (value) => /^(?:true|false|\$\{.*\})$/i.test(value),
   compile: ignoringCase.compile,
 };
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
-const binary: OperatorRow = {
+const binary: OperatorImplementation = {
   accepts: (value) => BASE64.test(value),
   compile: (expected) => (value) => (BASE64.test(value) ? value === expected : undefined),
 };
 
 const CIDR = /^([0-9a-fA-F.:]+)(?:\/([0-9]{1,3}))?$/;
-const address: OperatorRow = {
+const address: OperatorImplementation = {
   accepts: (value) => rangeOf(value) !== undefined,
   compile: (expected) => {
     const range = rangeOf(expected);
@@ -198,13 +198,13 @@ export function ipv4PrefixOf(cidr: string): number | undefined {
 }
 
 /** Null tests whether the key is absent, so its comparison is never used. */
-const isNull: OperatorRow = {
+const isNull: OperatorImplementation = {
   accepts: (value) => /^(?:true|false)$/i.test(value),
   compile: ignoringCase.compile,
 };
 
 /** The positive operators by name. Their negated forms are in `negations`. */
-const rows: ReadonlyMap<string, OperatorRow> = new Map([
+const rows: ReadonlyMap<string, OperatorImplementation> = new Map([
   ['StringEquals', text(false)],
   ['StringEqualsIgnoreCase', ignoringCase],
   ['StringLike', text(true)],

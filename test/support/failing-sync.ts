@@ -5,11 +5,11 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { storePath } from '../../src/base/files/data-files.ts';
+import { databasePath } from '../../src/base/files/data-files.ts';
 
 /** Builds the library in the data folder, which the sandbox can read. Start the server with `env`. */
 export function failingSync(data: string) {
-  const [library, wal] = [join(data, 'failing-sync.so'), `${storePath(data)}-wal`];
+  const [library, wal] = [join(data, 'failing-sync.so'), `${databasePath(data)}-wal`];
   const source = join(import.meta.dirname, 'failing-sync.c');
   execFileSync('cc', [
     '-shared',

@@ -14,7 +14,7 @@ import { digestHash, type Expiry } from '../../src/verify/log/account-digest.ts'
 import { leafHash } from '../../src/verify/log/entry.ts';
 import { checkLog, type Expected } from '../../src/verify/tenant/check.ts';
 import type { Entry } from '../../src/verify/tenant/evidence.ts';
-import type { Saved } from '../../src/verify/tenant/saved-state.ts';
+import type { SavedLogCheck } from '../../src/verify/tenant/saved-state.ts';
 import { person, signedBy, testRules } from '../support/custodians.ts';
 
 export const SERVER = randomUUID();
@@ -179,12 +179,12 @@ export class ForgedLog {
     return this;
   }
 
-  evidence(saved?: Saved, onlyNew = false, proxy: Tamper = (reply) => reply) {
+  evidence(saved?: SavedLogCheck, onlyNew = false, proxy: Tamper = (reply) => reply) {
     const call = async (_: never, name: string, input: Input) => proxy(this.#answer(name, input), name);
     return fetchEvidence({ call: call as never }, saved, onlyNew);
   }
 
-  check(saved?: Saved, onlyNew = false, proxy?: Tamper) {
+  check(saved?: SavedLogCheck, onlyNew = false, proxy?: Tamper) {
     return checkLog(this.evidence(saved, onlyNew, proxy), expecting({ saved, accessKeyId: 'AKIATENANT' }));
   }
 

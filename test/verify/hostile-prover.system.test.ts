@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { TlogError } from '../../src/base/tlog/error.ts';
 import { readEvidence } from '../../src/cli/commands/audit/tenant/export-file.ts';
 import type { Verified } from '../../src/verify/tenant/check.ts';
-import type { Entry, Head } from '../../src/verify/tenant/evidence.ts';
+import type { Entry, EvidenceHeader } from '../../src/verify/tenant/evidence.ts';
 import { ACCOUNT, approvalBy, checkRecords, ForgedLog, firstRules, type Tamper } from './forged-log.ts';
 
 type Change = readonly [description: string, value: unknown];
@@ -53,7 +53,7 @@ function* changesOf(value: unknown): Generator<Change> {
  * that.
  */
 function* excusesFor(records: readonly unknown[]): Generator<Change> {
-  const { From: _, ...head } = records[0] as Head;
+  const { From: _, ...head } = records[0] as EvidenceHeader;
   for (let from = 1; from < records.length - 1; from++)
     for (let to = from + 1; to < records.length; to++) {
       const rest = records.toSpliced(from, to - from).slice(1);
@@ -129,7 +129,7 @@ test('no excuse hides entries of an export by an earlier version', async () => {
     readEvidence(join(import.meta.dirname, '../vectors/log-export.jsonl')),
   );
   const truth = await checkRecords(records);
-  const [head, ...rest] = records as [Head, ...Entry[]];
+  const [head, ...rest] = records as [EvidenceHeader, ...Entry[]];
   const starts = rest.flatMap(({ Envelope }, i) => (Envelope?.includes('"AccountDigest"') ? [i] : []));
   for (const [i, start] of starts.slice(0, -1).entries()) {
     const next = starts[i + 1] ?? 0;

@@ -23,7 +23,7 @@ import {
   verifySignedReport,
 } from '../../src/server/custody/report/signed.ts';
 import { reviewAction } from '../../src/server/operator/custodians/operations/review-action.ts';
-import type { Entry, Head } from '../../src/verify/tenant/evidence.ts';
+import type { Entry, EvidenceHeader } from '../../src/verify/tenant/evidence.ts';
 import { newCall } from '../support/calls.ts';
 import { signedBy } from '../support/custodians.ts';
 import {
@@ -39,7 +39,7 @@ import {
 
 const vectors = join(import.meta.dirname, '../vectors');
 const records = await Array.fromAsync(readEvidence(join(vectors, 'log-export.jsonl')));
-const head = records[0] as Head;
+const head = records[0] as EvidenceHeader;
 const entries = records.slice(1, -1) as Entry[];
 const end = records.at(-1);
 const isNamed = (name: string) => (entry: Entry) => JSON.parse(entry.Envelope).name === name;

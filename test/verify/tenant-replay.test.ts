@@ -7,10 +7,10 @@ import { test } from 'node:test';
 import { registerAudit } from '../../src/cli/commands/audit/index.ts';
 import { type Declaration, declarations } from '../../src/server/platform/service/operator/declarations.ts';
 import type { Statement } from '../../src/verify/approvals/actions.ts';
-import { APPROVED_OPERATIONS } from '../../src/verify/approvals/approved-operations.ts';
+import { OPERATIONS_NEEDING_APPROVAL } from '../../src/verify/approvals/approved-operations.ts';
 import type { Rules } from '../../src/verify/approvals/rules.ts';
 import type { Verified } from '../../src/verify/tenant/check.ts';
-import type { Head } from '../../src/verify/tenant/evidence.ts';
+import type { EvidenceHeader } from '../../src/verify/tenant/evidence.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { person, signedBy } from '../support/custodians.ts';
 import { readVectors } from '../support/vectors.ts';
@@ -52,7 +52,7 @@ const raising =
 
 test('an export fails if First is raised and a digest in the middle loses its entries', async () => {
   const log = governed().run(order).digest();
-  const [head, ...rest] = (await Array.fromAsync(log.evidence())) as [Head, ...object[]];
+  const [head, ...rest] = (await Array.fromAsync(log.evidence())) as [EvidenceHeader, ...object[]];
   const hidden = rest.filter((record) => !JSON.stringify(record).includes('ProduceOrder'));
   for (const raised of [{ First: 99 }, { From: 99 }, { First: 99, From: undefined }])
     await fails(
@@ -88,7 +88,7 @@ test('a beginning is missing with good reason only under a logged retention, or 
 test('each operation needs its approval once there are custodians, also in a check of the new entries', async () => {
   const log = governed();
   const { saved } = await log.check();
-  for (const name of APPROVED_OPERATIONS.keys()) {
+  for (const name of OPERATIONS_NEEDING_APPROVAL.keys()) {
     const alone = () => log.copy().write(name, {}, { requestParameters: { status: 'Active' } });
     const message = /^entry 7 .* has no approval/;
     await Promise.all([fails(alone().check(), message), fails(alone().check(saved, true), message)]);
@@ -103,7 +103,7 @@ test('each operation needs its approval once there are custodians, also in a che
 
 test('the check demands the approvals that the server declares', () => {
   for (const [name, { action }] of Object.entries<Declaration>(declarations))
-    assert.equal(APPROVED_OPERATIONS.get(name), action, name);
+    assert.equal(OPERATIONS_NEEDING_APPROVAL.get(name), action, name);
 });
 
 test('the rules that digests state are binding, although no action has shown them', async () => {

@@ -15,7 +15,7 @@ import { fetchEvidence } from '../../src/cli/commands/audit/tenant/fetch.ts';
 import { waitForArchive } from '../../src/cli/commands/orders/archive.ts';
 import { configSection, credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
 import { checkLog, UnacceptedLoss } from '../../src/verify/tenant/check.ts';
-import type { Saved } from '../../src/verify/tenant/saved-state.ts';
+import type { SavedLogCheck } from '../../src/verify/tenant/saved-state.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import {
@@ -105,13 +105,13 @@ const delayed = await produceOrder({ NoticeDate: new Date(Date.now() + DAY_MS).t
 await encrypt();
 await produceOrder();
 
-const expecting = (saved?: Saved, acceptsLoss = false) => ({
+const expecting = (saved?: SavedLogCheck, acceptsLoss = false) => ({
   key: undefined,
   witnesses: [],
   saved,
   acceptsLoss,
 });
-const check = (saved?: Saved, acceptsLoss = false) =>
+const check = (saved?: SavedLogCheck, acceptsLoss = false) =>
   checkLog(fetchEvidence(client(), saved), expecting(saved, acceptsLoss));
 const { LogKey } = await call(acme, 'lockholm:GetCheckpoint');
 

@@ -6,7 +6,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type KeySpecRow, keySpecs } from '../../src/base/aws/key-specs.ts';
+import { type KeySpecProperties, keySpecs } from '../../src/base/aws/key-specs.ts';
 import * as cloudHsm from '../../src/base/aws/shapes/cloudhsmv2.ts';
 import { metadata } from '../../src/base/aws/shapes/kms.ts';
 import { metadata as tagging } from '../../src/base/aws/shapes/resourcegroupstaggingapi.ts';
@@ -51,11 +51,11 @@ function operationLists({ model, operations: rows }: ServiceDefinition): string 
 
 /** Returns a row for each group of key specs that have the same usages and algorithms. */
 function keySpecLines(): readonly string[] {
-  const cells = ([, { algorithms, supported }]: [string, KeySpecRow]) => {
+  const cells = ([, { algorithms, supported }]: [string, KeySpecProperties]) => {
     const usages = Object.entries(algorithms).map(([usage, names]) => `${usage}: ${asCode(names)}`);
     return `${usages.join('; ')} | ${supported ? 'yes' : 'no'}`;
   };
-  return [...Map.groupBy(Object.entries<KeySpecRow>(keySpecs), cells)].map(
+  return [...Map.groupBy(Object.entries<KeySpecProperties>(keySpecs), cells)].map(
     ([rest, specs]) => `| ${specs.map(([spec]) => spec).join(', ')} | ${rest} |`,
   );
 }

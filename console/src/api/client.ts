@@ -21,7 +21,7 @@ export interface Client<M extends Model> {
 }
 
 /** The definition of a service, from which `createClient` builds its client. */
-interface ServiceFacts<M extends Model> {
+interface ClientDefinition<M extends Model> {
   readonly name: string;
   /** The service's name in the `aws` command, if it differs. */
   readonly command?: string;
@@ -29,7 +29,7 @@ interface ServiceFacts<M extends Model> {
   readonly model: M;
 }
 
-export function createClient<M extends Model>(facts: ServiceFacts<M>): Client<M> {
+export function createClient<M extends Model>(facts: ClientDefinition<M>): Client<M> {
   const { name: service, command = service, protocol, model } = facts;
   const operation = (name: string) => model.operations[name] as OperationModel;
   const post = async (headers: Record<string, string>, body: string, options?: CallOptions) =>

@@ -12,7 +12,7 @@ import { Loading } from '../components/loaded.tsx';
 import { NotFound } from '../components/not-found.tsx';
 import { Notifications } from '../components/notifications.tsx';
 import { Page } from '../components/page.tsx';
-import { areas, linkAbove } from '../routes.ts';
+import { areas, navigationLinkOf } from '../routes.ts';
 import { Content, SkipButton } from './content.tsx';
 import { TopBar } from './top-bar.tsx';
 
@@ -52,7 +52,7 @@ export function Layout() {
 
 function Navigation() {
   const { hrefOf, onFollow } = useLinks();
-  const active = linkAbove(useLocation().pathname);
+  const active = navigationLinkOf(useLocation().pathname);
   const items = [...Map.groupBy(links, (link) => link.section ?? link)].flatMap(
     ([section, members]): SideNavigationProps.Item[] => {
       const entries = members.map(({ text, path }) => ({ type: 'link' as const, text, href: hrefOf(path) }));

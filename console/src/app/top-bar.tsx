@@ -6,7 +6,7 @@ import { server } from '../api/server.ts';
 import { region, useIdentity, useRegion } from '../api/session.ts';
 import { useStore } from '../api/store.ts';
 import { useLinkTo } from '../components/link.tsx';
-import { linkAbove } from '../routes.ts';
+import { navigationLinkOf } from '../routes.ts';
 import { signOut } from '../sign-in/sign-in.ts';
 import icon from './icon.svg';
 import { isDark, toggleMode } from './theme.ts';
@@ -57,7 +57,7 @@ function useRegionMenu(): TopNavigationProps.Utility {
     items: offered.map((id) => ({ id, text: id })),
     onItemClick({ detail: { id } }) {
       // The current resource does not exist in the other Region, so go to the list that it belongs to.
-      history.pushState(null, '', `/${id}${linkAbove(pathname) ?? '/'}`);
+      history.pushState(null, '', `/${id}${navigationLinkOf(pathname) ?? '/'}`);
       region.set(id);
     },
   };

@@ -66,7 +66,7 @@ export function PathDiagram({ diagram, tone }: DiagramProps) {
             return (
               <div
                 key={node.Id}
-                className={`node ${lookOf(node, diagram)}`}
+                className={`node ${nodeClassesOf(node, diagram)}`}
                 style={{ left: x, top: y, width: NODE_WIDTH }}
               >
                 <NodeContent node={node} diagram={diagram} number={steps.indexOf(node) + 1} />
@@ -83,7 +83,7 @@ export function PathDiagram({ diagram, tone }: DiagramProps) {
  * Returns a node's CSS classes. `helper` marks a person whose cooperation the actor needs, and `cut` a step
  * at which the path can be stopped.
  */
-function lookOf({ Kind, IsReached, CutBy }: DiagramNode, { Level }: Diagram): string {
+function nodeClassesOf({ Kind, IsReached, CutBy }: DiagramNode, { Level }: Diagram): string {
   if (Kind === 'actor' || Kind === 'data') return Kind;
   if (Kind === 'party' && !IsReached && Level === 'only-through') return 'helper';
   return IsReached ? `reached${CutBy ? ' cut' : ''}` : 'unreached';

@@ -72,7 +72,7 @@ export function OptionTable({ comparison: { Parties, Ways }, choice }: OptionTab
             <GroupHeading before={way.Id} columns={Parties.length} />
             <tr>
               <th scope="row">
-                <strong>{choice ? <WayStart way={way} /> : way.Name}</strong>
+                <strong>{choice ? <OptionSetupLink way={way} /> : way.Name}</strong>
                 <Line text={way.About} price={priceOf(way)} />
                 {!choice && (
                   <RowVerdicts
@@ -145,7 +145,7 @@ const Line = ({ text, price }: { readonly text: string; readonly price: string }
 /**
  * An option's name, as a link to the page that sets it up, or as a button that shows the commands for that.
  */
-function WayStart({ way: { Id, Name, Steps } }: { readonly way: EncryptionWay }) {
+function OptionSetupLink({ way: { Id, Name, Steps } }: { readonly way: EncryptionWay }) {
   const start = starts[Id];
   return start ? (
     <Link to={start} fontSize="inherit">

@@ -16,7 +16,7 @@ import { server } from '../api/server.ts';
 import { CodeBlock } from '../components/code.tsx';
 import { ErrorAlert } from '../components/error-alert.tsx';
 
-interface KeepProps {
+interface SaveAnswersProps {
   /** The comparison for the deployment as the operator has declared it. */
   readonly declared: CompareEncryptionResponse;
   /** The user's unsaved answers about the deployment. */
@@ -25,7 +25,7 @@ interface KeepProps {
   readonly reload: () => Promise<void>;
 }
 
-export function SaveAnswers({ declared, answers, reload }: KeepProps) {
+export function SaveAnswers({ declared, answers, reload }: SaveAnswersProps) {
   const [host, setHost] = useState('');
   const record = useMutation({
     async mutationFn() {

@@ -16,7 +16,7 @@ const KeyState = ({ id }: { readonly id: string }) => (
 );
 
 /** Shows one property of a key, once DescribeKey has returned. */
-function KeyFact({ id, of }: { readonly id: string; readonly of: (key: KeyMetadata) => ReactNode }) {
+function KeyProperty({ id, of }: { readonly id: string; readonly of: (key: KeyMetadata) => ReactNode }) {
   const key = useKey(id).data?.KeyMetadata;
   return key === undefined ? '-' : <span className="no-wrap">{of(key)}</span>;
 }
@@ -29,10 +29,13 @@ const columns: readonly Column<ListedKey>[] = [
   {
     header: 'Type',
     cell: ({ id }) => (
-      <KeyFact id={id} of={({ KeySpec }) => (KeySpec === 'SYMMETRIC_DEFAULT' ? 'Symmetric' : KeySpec)} />
+      <KeyProperty id={id} of={({ KeySpec }) => (KeySpec === 'SYMMETRIC_DEFAULT' ? 'Symmetric' : KeySpec)} />
     ),
   },
-  { header: 'Origin', cell: ({ id }) => <KeyFact id={id} of={({ Origin }) => Origin && origins[Origin]} /> },
+  {
+    header: 'Origin',
+    cell: ({ id }) => <KeyProperty id={id} of={({ Origin }) => Origin && origins[Origin]} />,
+  },
   custodyColumn(({ arn }) => arn),
   { header: 'Key ID', value: ({ id }) => id, cell: ({ id }) => <span className="no-wrap">{id}</span> },
 ];

@@ -8,7 +8,7 @@ import type { KeySpec, KeyUsageType, OriginType } from './shapes/kms.ts';
 type Curve = 'prime256v1' | 'secp384r1' | 'secp521r1' | 'secp256k1' | 'ed25519';
 
 /** The properties of one key spec. */
-export interface KeySpecRow {
+export interface KeySpecProperties {
   /** Keys of one family are generated, used and imported by the same code. */
   readonly family: string;
   /**
@@ -123,7 +123,7 @@ export const keySpecs = {
     algorithms: { ENCRYPT_DECRYPT: ['SM2PKE'], SIGN_VERIFY: ['SM2DSA'], KEY_AGREEMENT: ['ECDH'] },
     origins: IMPORTABLE,
   },
-} as const satisfies Readonly<Record<KeySpec, KeySpecRow>>;
+} as const satisfies Readonly<Record<KeySpec, KeySpecProperties>>;
 
 type Rows = typeof keySpecs;
 type SupportedSpec = { [S in KeySpec]: Rows[S]['supported'] extends true ? S : never }[KeySpec];
@@ -150,7 +150,9 @@ export type KeyKind = { [F in SupportedFamily]: KindOf<F> }[SupportedFamily];
 export const isKeyPair = (spec: KeySpec): boolean => !['symmetric', 'hmac'].includes(keySpecs[spec].family);
 
 /** Returns the properties of a key spec, or undefined if the spec is unknown or unsupported. */
-export function supportedSpec(spec: string): (KeySpecRow & { readonly family: SupportedFamily }) | undefined {
+export function supportedSpec(
+  spec: string,
+): (KeySpecProperties & { readonly family: SupportedFamily }) | undefined {
   const row = Object.hasOwn(keySpecs, spec) ? keySpecs[spec as KeySpec] : undefined;
   return row?.supported === true ? row : undefined;
 }

@@ -38,7 +38,7 @@ export interface RekeyResult {
   readonly IsSettled: boolean;
 }
 
-interface LeftVersion {
+interface SkippedVersion {
   readonly Key: string;
   readonly VersionId: string | undefined;
   readonly UploadId: string | undefined;
@@ -52,7 +52,7 @@ interface Left {
   Count: number;
   /** When the last of these versions can be re-encrypted. */
   Until?: string;
-  readonly Versions: LeftVersion[];
+  readonly Versions: SkippedVersion[];
 }
 
 /** What one pass over the bucket found. Uploads in progress count as versions. */
@@ -183,7 +183,7 @@ function leftLines({ Reason, Count, Until, Versions }: Left): readonly string[] 
   ];
 }
 
-function versionLine({ Key, VersionId = 'null', UploadId, Until }: LeftVersion): string {
+function versionLine({ Key, VersionId = 'null', UploadId, Until }: SkippedVersion): string {
   const version = VersionId === 'null' ? '' : `, version ${VersionId}`;
   const upload = UploadId === undefined ? '' : `, upload ${UploadId}`;
   return `  ${Key}${version}${upload}${Until === undefined ? '' : `, until ${Until}`}`;

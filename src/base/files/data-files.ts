@@ -13,7 +13,7 @@ export const JOURNAL_FOLDER = 'journal';
 export const TILES_FOLDER = 'tiles';
 
 /** The SQLite database of a single server. */
-export const storePath = (data: string): string => join(data, 'lockholm.db');
+export const databasePath = (data: string): string => join(data, 'lockholm.db');
 /**
  * A secret with which CLI commands authenticate to read the audit log. The file exists while a node on
  * PostgreSQL runs.

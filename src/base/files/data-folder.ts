@@ -41,7 +41,7 @@ export interface DataFolder {
 }
 
 /** The name of the file that marks a data folder, and states its format. */
-const MARK = 'VERSION';
+const VERSION_FILE = 'VERSION';
 /** The newest data format that this version can open. */
 const FORMAT = 1;
 /**
@@ -56,7 +56,7 @@ const MAX_PATH = 512 - '/front-lock.db-journal'.length;
 const IGNORED_FILES = /^(?:VERSION\.\d+\.new|lost\+found)$/;
 
 /** Whether the folder has a VERSION file, which a server writes when it first starts. */
-export const hasMarkerFile = (folder: string): boolean => existsSync(join(folder, MARK));
+export const hasMarkerFile = (folder: string): boolean => existsSync(join(folder, VERSION_FILE));
 
 /**
  * Opens the folder, or creates it with mode 0700. Rejects with DataFolderError, without changing an existing
@@ -71,7 +71,7 @@ export async function openDataFolder(folder: string): Promise<DataFolder> {
   const mark = await readMark(path);
   if (mark === undefined) {
     await refuseForeign(path);
-    await replaceFileDurably(join(path, MARK), `lockholm data format ${FORMAT}\n`, 0o600);
+    await replaceFileDurably(join(path, VERSION_FILE), `lockholm data format ${FORMAT}\n`, 0o600);
     return { path, created: true };
   }
   checkFormat(path, mark);
@@ -151,8 +151,8 @@ async function checkFiles(path: string): Promise<void> {
 }
 
 const readMark = (path: string): Promise<string | undefined> =>
-  readFileIfExists(join(path, MARK)).catch((error: unknown) => {
-    throw new DataFolderError('permissions', `${join(path, MARK)} cannot be read`, undefined, error);
+  readFileIfExists(join(path, VERSION_FILE)).catch((error: unknown) => {
+    throw new DataFolderError('permissions', `${join(path, VERSION_FILE)} cannot be read`, undefined, error);
   });
 
 async function refuseForeign(path: string): Promise<void> {
@@ -160,7 +160,7 @@ async function refuseForeign(path: string): Promise<void> {
   if (names.length === 0) return;
   throw new DataFolderError(
     'foreign',
-    `${path} holds files (${names.slice(0, 3).join(', ')}) but no ${MARK} of Lockholm: name an empty folder or ` +
+    `${path} holds files (${names.slice(0, 3).join(', ')}) but no ${VERSION_FILE} of Lockholm: name an empty folder or ` +
       'one of Lockholm',
   );
 }
@@ -170,7 +170,7 @@ function checkFormat(path: string, mark: string): void {
   if (format === undefined)
     throw new DataFolderError(
       'foreign',
-      `${join(path, MARK)} is not a Lockholm version file: name another folder`,
+      `${join(path, VERSION_FILE)} is not a Lockholm version file: name another folder`,
     );
   if (Number(format) <= FORMAT) return;
   throw new DataFolderError(

@@ -13,7 +13,7 @@ const OTHERS = 0o077;
  * Names of the files that Lockholm creates. The seal (the file that protects the root key) may be outside the
  * folder, so the code that reads it checks it instead.
  */
-const OURS =
+const LOCKHOLM_FILES =
   /^(?:VERSION|lockholm\.db.*|journal|objects|hsm(?:-marks|-backups)?|node|credentials.*|config|operator\.json|restore\.json|(?:front-)?lock\.(?:db|pid).*)$/;
 
 /**
@@ -21,7 +21,7 @@ const OURS =
  * skipped.
  */
 export async function findFilesOpenToOthers(data: string): Promise<readonly string[]> {
-  const names = (await readdir(data)).filter((name) => OURS.test(name));
+  const names = (await readdir(data)).filter((name) => LOCKHOLM_FILES.test(name));
   const inJournal = names.includes('journal') ? await namesIn(join(data, 'journal')) : [];
   const found: string[] = [];
   for (const name of [...names, ...inJournal.map((inside) => join('journal', inside))]) {

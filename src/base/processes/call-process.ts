@@ -11,9 +11,9 @@ import { PendingCalls } from '../wire/pending-calls.ts';
 import { hardened } from './hardening.ts';
 
 /** A message from the parent, which calls a method. */
-type Question = readonly [id: number, method: string, args: readonly unknown[]];
+type CallMessage = readonly [id: number, method: string, args: readonly unknown[]];
 /** A message from the child: the result of a call or, if the id matches no call, a report of progress. */
-type Answer = readonly [id: number, value?: unknown, failure?: string, code?: unknown];
+type ReplyMessage = readonly [id: number, value?: unknown, failure?: string, code?: unknown];
 
 /** A process that has work and is silent for this long is killed. */
 const HUNG_MS = 60_000;
@@ -69,7 +69,7 @@ export class CallProcess {
     // Starting a replacement each time would pile up such processes.
     if (child.killed) throw new Error('it does not respond');
     if (this.#calls.size === 0) this.#busySince = performance.now();
-    return this.#calls.start((id) => child.send([id, method, args] satisfies Question));
+    return this.#calls.start((id) => child.send([id, method, args] satisfies CallMessage));
   }
 
   /** Kills the process, and rejects its calls. */
@@ -92,7 +92,7 @@ export class CallProcess {
       .on('exit', ended)
       .on('error', ended)
       .on('message', (message) => {
-        const [id, value, failure, code] = message as Answer;
+        const [id, value, failure, code] = message as ReplyMessage;
         this.#progressedAt = performance.now();
         if (failure === undefined) this.#calls.take(id)?.resolve(value);
         else this.#calls.take(id)?.reject(Object.assign(new Error(failure), { code }));
@@ -102,7 +102,7 @@ export class CallProcess {
 
 /** Serves the parent's calls until the parent ends. Long calls MUST report progress. */
 export function serveCalls<Settings>(create: (settings: Settings, progress: () => void) => object): void {
-  const send = (answer: Answer): void => void process.send?.(answer, () => undefined);
+  const send = (answer: ReplyMessage): void => void process.send?.(answer, () => undefined);
   let methods: Record<string, (...args: readonly unknown[]) => Promise<unknown>> | undefined;
   // End with SIGKILL, because `process.exit` would wait for threads that hang.
   process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
@@ -115,7 +115,7 @@ export function serveCalls<Settings>(create: (settings: Settings, progress: () =
       methods = { ...create(message as Settings, () => send([0])) };
       return;
     }
-    const [id, method, args] = message as Question;
+    const [id, method, args] = message as CallMessage;
     try {
       send([id, await assertDefined(methods[method], 'method')(...args)]);
     } catch (error) {

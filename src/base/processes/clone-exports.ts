@@ -12,7 +12,7 @@ const isClone = /^(?:src$|dist\.clone-)/.test(basename(programFolder));
  * Returns the shell line that puts a Git clone's `lockholm` command on the PATH, and points it at the data
  * folder `data`. Returns undefined for an installed program, which needs neither.
  */
-export const cloneExports = (data: string): string | undefined =>
+export const gitCloneShellSetup = (data: string): string | undefined =>
   isClone
     ? `export PATH=${quote(join(programFolder, '..', 'bin'))}:"$PATH" LOCKHOLM_DATA=${quote(data)}`
     : undefined;

@@ -23,7 +23,7 @@ export interface LivenessTimes {
 const defaultLiveness: LivenessTimes = { everyMs: 5_000, silentTurns: 2, busyTurns: 24 };
 
 /** The callbacks through which `Liveness` checks a child, and reports the results. */
-export interface LivenessParts {
+export interface LivenessCallbacks {
   pid(): number | undefined;
   /** Sends a check. Its answer must be reported to `answered`. */
   ask(): void;
@@ -41,7 +41,7 @@ const BUSY_TICKS = 5;
 
 /** Pings one child. If the child hangs, it calls `hung` once and stops until the next `watch`. */
 export class Liveness {
-  readonly #parts: LivenessParts;
+  readonly #parts: LivenessCallbacks;
   readonly #times: LivenessTimes;
   #stopTicking: (() => void) | undefined;
   #asked = false;
@@ -49,7 +49,7 @@ export class Liveness {
   #silent = 0;
   #used: number | undefined;
 
-  constructor(parts: LivenessParts, times: LivenessTimes) {
+  constructor(parts: LivenessCallbacks, times: LivenessTimes) {
     this.#parts = parts;
     this.#times = times;
   }
@@ -118,7 +118,7 @@ export class Liveness {
 export function killHung(
   name: string,
   child: { readonly pid: number | undefined; kill(): void },
-  parts: Pick<LivenessParts, 'ask' | 'silent'> & { readonly log: Log },
+  parts: Pick<LivenessCallbacks, 'ask' | 'silent'> & { readonly log: Log },
   times: LivenessTimes = defaultLiveness,
 ): Liveness {
   const { log, ...asked } = parts;

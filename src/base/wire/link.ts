@@ -55,9 +55,9 @@ interface Definition {
 /** The messages of a protocol, by name. */
 export type Table = Readonly<Record<string, Definition>>;
 /** The type of a message's request. */
-type Asked<T extends Table, N extends keyof T> = FieldType<T[N]['request']>;
+type RequestTypeOf<T extends Table, N extends keyof T> = FieldType<T[N]['request']>;
 /** The type of a message's reply. */
-type Answered<T extends Table, N extends keyof T> = FieldType<T[N]['reply']>;
+type ReplyTypeOf<T extends Table, N extends keyof T> = FieldType<T[N]['reply']>;
 
 /** A message that this end serves: its code, its encodings and its handler. */
 export interface Route {
@@ -70,7 +70,7 @@ export interface Route {
 export type Routes = readonly (Route | undefined)[];
 
 export type Handlers<T extends Table> = {
-  readonly [N in keyof T]: (request: Asked<T, N>) => Answered<T, N> | Promise<Answered<T, N>>;
+  readonly [N in keyof T]: (request: RequestTypeOf<T, N>) => ReplyTypeOf<T, N> | Promise<ReplyTypeOf<T, N>>;
 };
 
 /** Pairs each message in `table` with its handler, and returns the routes indexed by message code. */
@@ -189,9 +189,9 @@ export class Link<Out extends Table, Code extends string> {
    */
   call<N extends keyof Out & string>(
     name: N,
-    request: Asked<Out, N>,
+    request: RequestTypeOf<Out, N>,
     deadlineMs = this.#options.deadlineMs ?? DEADLINE_MS,
-  ): Promise<Answered<Out, N>> {
+  ): Promise<ReplyTypeOf<Out, N>> {
     if (this.closed) return Promise.reject(new this.#errors.type('unavailable', CLOSED));
     const message = this.#table[name] as unknown as Omit<Route, 'handle'>;
     const send = (id: number): void => {
@@ -207,7 +207,7 @@ export class Link<Out extends Table, Code extends string> {
       code: message.code + REPLY,
       due: performance.now() + deadlineMs,
     };
-    return this.#pending.start(send, expected) as Promise<Answered<Out, N>>;
+    return this.#pending.start(send, expected) as Promise<ReplyTypeOf<Out, N>>;
   }
 
   close(reason?: Error): void {

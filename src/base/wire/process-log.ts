@@ -3,8 +3,8 @@
  * error. Never log secrets, or the message of an error from code that handles secrets. Use `errorOrigin`
  * instead.
  */
-export type Facts = Readonly<Record<string, string | number>>;
-export type Log = (event: string, facts: Facts) => void;
+export type ProcessLogFields = Readonly<Record<string, string | number>>;
+export type Log = (event: string, facts: ProcessLogFields) => void;
 
 export const createLog =
   (part: string): Log =>
@@ -17,7 +17,7 @@ export const createLog =
  * Describes an error by its code or name and its stack frames. The message is omitted, as it may quote
  * secrets.
  */
-export function errorOrigin(error: unknown): Facts {
+export function errorOrigin(error: unknown): ProcessLogFields {
   if (!(error instanceof Error)) return { error: typeof error };
   const { name, stack = '' } = error;
   const frames = stack.split('\n').filter((line) => /^\s+at /.test(line));

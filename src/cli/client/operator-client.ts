@@ -8,7 +8,7 @@ import { createAgent, DIRECT, readBody, startRequest } from '../../base/net/outg
 import { type SealState, waitingFor } from '../../keys/seal/state.ts';
 import { findOperatorSocket } from '../../server/operator/socket.ts';
 import type { ExactInput, OperatorName, OperatorOutput } from '../../server/platform/service/operator/api.ts';
-import { HELD, type RecoveryMode } from '../../server/recovery/recovery-mode.ts';
+import { RECOVERY_MODE_ERROR, type RecoveryMode } from '../../server/recovery/recovery-mode.ts';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 import { permitChange, sealChangeOf } from './seal-permit.ts';
@@ -67,9 +67,13 @@ export async function callUnchecked<Output>(
     refusalOf(body);
   // The server reports only the component that failed first, usually the audit log, so look for the root
   // cause.
-  const outage = status >= 500 && code !== HELD ? await findKeyHostOutage(data) : undefined;
+  const outage = status >= 500 && code !== RECOVERY_MODE_ERROR ? await findKeyHostOutage(data) : undefined;
   const cause = outage === undefined ? '' : `\nThat is because ${outage}. For the remedy: lockholm status`;
-  throw new OperatorFailure(message + cause, code, code === HELD ? JSON.parse(body).hold : undefined);
+  throw new OperatorFailure(
+    message + cause,
+    code,
+    code === RECOVERY_MODE_ERROR ? JSON.parse(body).hold : undefined,
+  );
 }
 
 /**

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { type Command, Option } from 'commander';
-import { cloneExports } from '../../base/processes/clone-exports.ts';
+import { gitCloneShellSetup } from '../../base/processes/clone-exports.ts';
 import { childEnvironment } from '../../base/processes/environment.ts';
 import { hardened } from '../../base/processes/hardening.ts';
 import { programFile } from '../../base/program-file.ts';
@@ -127,7 +127,7 @@ function showReady(served: ServerSummary): void {
   const { version, endpoint, data, seal, sealBesideData, dev, caBundle } = served;
   const use = dev ? howToUseDev(endpoint) : howToUse(served);
   const lines = [`Lockholm ${version} serves ${endpoint} (data: ${data}).`, '', ...use];
-  const exports = cloneExports(data);
+  const exports = gitCloneShellSetup(data);
   if (exports !== undefined) lines.push('For the lockholm command, also paste this one:', `  ${exports}`);
   lines.push(OLD_CLIENTS);
   if (caBundle !== undefined) {

@@ -44,7 +44,7 @@ export async function checkPins(
   const [pins, lastThere] = await Promise.all([readPins(), read(addressFile)]);
   const isTrusted =
     given.clusterKey === undefined
-      ? isUnderPins(peer, pins, given.clusterId ?? lastThere)
+      ? matchesPins(peer, pins, given.clusterId ?? lastThere)
       : given.clusterKey === shown;
   if (!isTrusted || !CLUSTER_ID.test(peer.clusterId)) throw untrustedBecause('not-pinned');
   if (peer.isExpired && given.clusterKey === undefined && pinsOfFamily(peer, pins).length === 0)
@@ -61,7 +61,7 @@ const pinsOfFamily = ({ clusterKeys }: HsmPeer, pins: ReadonlyMap<string, Pin>):
  * Whether the HSM's cluster key is consistent with the pins. `expected` is the id of the cluster that the
  * user named, or that was last seen at this address.
  */
-function isUnderPins(peer: HsmPeer, pins: ReadonlyMap<string, Pin>, expected = '') {
+function matchesPins(peer: HsmPeer, pins: ReadonlyMap<string, Pin>, expected = '') {
   const { clusterId, clusterKeys } = peer;
   const isUnder = ({ key }: Pin): boolean => clusterKeys.includes(key);
   // Ignore a cluster's pin if it is of the first key. Until a cluster is activated, it can be reinitialized

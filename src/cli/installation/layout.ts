@@ -56,7 +56,7 @@ export const layoutFor = (
  * Returns the default paths of the data, the seal, the backup and the recovery folder, which holds the copies
  * that a restore needs.
  */
-export const defaultPlaces = ({ isSystem, folder }: Layout) => ({
+export const defaultInstallPaths = ({ isSystem, folder }: Layout) => ({
   data: join(isSystem ? '/var/lib/lockholm' : folder, 'data'),
   seal: join(isSystem ? '/var/lib/lockholm-seal' : join(folder, 'seal'), 'seal'),
   backup: isSystem ? '/var/lib/lockholm-backup' : join(folder, 'backup'),

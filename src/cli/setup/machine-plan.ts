@@ -10,7 +10,7 @@ import { commonSettings, type MachineKind, machineKinds } from '../../server/pla
 import type { KindName } from '../../server/platform/machines/names.ts';
 import { loadSettings } from '../../server/settings/settings.ts';
 import { defaultSecretsFolder } from '../hsm-client/recovery-key.ts';
-import { defaultPlaces, type Layout } from '../installation/layout.ts';
+import { defaultInstallPaths, type Layout } from '../installation/layout.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { readAnswers } from './answers.ts';
@@ -117,7 +117,7 @@ export function planMachine(name: KindName, layout: Layout, given: Answers): Hos
  * the host's name to both families could connect over IPv6, and the allowlist would refuse it.
  */
 function defaultAnswers(kind: MachineKind, layout: Layout, { server }: Answers): Answers {
-  const places = defaultPlaces(layout);
+  const places = defaultInstallPaths(layout);
   return {
     data: places.data,
     ...(server !== undefined && { listen: `${server.includes(':') ? '[::]' : '0.0.0.0'}:${kind.port}` }),

@@ -15,7 +15,7 @@ const besideBackup = (backup: string): string => `${backup}-snapshots`;
  * the folder could not be created on the same disk. A copy of all data must not go to a disk that the
  * operator has not chosen for backups.
  */
-export function chooseSnapshotFolder(backup: string): string | undefined {
+export function chooseOnDemandBackupFolder(backup: string): string | undefined {
   if (isBucketUrl(backup)) return undefined;
   const parent = existingPart(dirname(backup));
   try {
@@ -30,5 +30,5 @@ export function chooseSnapshotFolder(backup: string): string | undefined {
  * Returns the folder for on-demand backups if `init` has chosen it. Returns undefined for a folder that the
  * operator has chosen, because that may contain unrelated files.
  */
-export const findChosenSnapshotFolder = ({ backup, onDemandBackups }: Settings): string | undefined =>
+export const findChosenOnDemandBackupFolder = ({ backup, onDemandBackups }: Settings): string | undefined =>
   backup !== null && onDemandBackups === besideBackup(backup) ? onDemandBackups : undefined;

@@ -23,7 +23,7 @@ import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { declareAnswers, jurisdictionsOf } from './declared-answers.ts';
 import { DeclaredNames } from './declared-names.ts';
-import { chooseSnapshotFolder } from './on-demand-backups.ts';
+import { chooseOnDemandBackupFolder } from './on-demand-backups.ts';
 import { type Answers, machineQuestions, passedSettings, peopleIn, SEAL_NEEDS } from './questions.ts';
 import { consoleSettings, planSignIn, type SignInPlan } from './sign-in.ts';
 
@@ -76,7 +76,7 @@ export function planServer(answers: Answers): Plan {
   const snapshots =
     'custodians' in answers || 'store' in answers
       ? undefined
-      : answers.backup && chooseSnapshotFolder(answers.backup);
+      : answers.backup && chooseOnDemandBackupFolder(answers.backup);
   const values: Answers = {
     listen,
     ...(company !== undefined && { 'sign-in-account': company }),

@@ -32,7 +32,7 @@ import { LAUNCHER, type Layout } from '../installation/layout.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
-import { findChosenSnapshotFolder } from './on-demand-backups.ts';
+import { findChosenOnDemandBackupFolder } from './on-demand-backups.ts';
 import type { MachinePlan, Plan, Site } from './plan.ts';
 import { SETTINGS_COPY } from './recovery-folder.ts';
 import {
@@ -79,7 +79,7 @@ export function requireSameAnswers({ layout, settings, rules }: MachinePlan): vo
 export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   const { layout, settings } = plan;
   const isNew = !existsSync(layout.settings);
-  checkPlaces(plan);
+  checkFolderLayout(plan);
   if (isNew) requireUnused(plan);
   checkSite(plan);
   checkCertificate(plan);
@@ -113,8 +113,8 @@ export async function checkKeyHost({ settings }: Site): Promise<void> {
  * Throws Failure if one folder of the plan is inside another, or if the recovery folder is an unsafe place
  * for the seal's copy.
  */
-export function checkPlaces({ layout, settings, recovery }: MachinePlan): void {
-  const onDemandBackups = findChosenSnapshotFolder(settings) ?? null;
+export function checkFolderLayout({ layout, settings, recovery }: MachinePlan): void {
+  const onDemandBackups = findChosenOnDemandBackupFolder(settings) ?? null;
   const folders = [...writtenFolders({ ...settings, onDemandBackups }), recovery];
   for (const [i, folder] of folders.entries()) {
     const inner = [layout.folder, ...folders.toSpliced(i, 1)].find((other) => isWithin(other, folder));
@@ -169,7 +169,7 @@ export function requireUnused({ layout, settings, recovery }: MachinePlan, isAdo
   const used = folders.find((folder) => namesIn(folder).some((name) => !isExpected(join(folder, name))));
   if (used !== undefined)
     throw refusal(`${used} is not empty. Name a new folder, such as ${join(used, 'lockholm')}.`);
-  const snapshots = findChosenSnapshotFolder(settings);
+  const snapshots = findChosenOnDemandBackupFolder(settings);
   if (snapshots !== undefined && namesIn(snapshots).length > 0)
     throw refusal(`${snapshots} is not empty. Name another folder with --on-demand-backups.`);
 }
@@ -185,7 +185,7 @@ function requireWritable(folder: string): void {
 /** The folders that the sandbox of packaging/lockholm.service hides from the service. */
 const HIDDEN = ['/home', '/root', '/run/user', '/tmp', '/var/tmp', '/dev'];
 /** The ids of an unprivileged user, for testing access before the service's user exists. */
-const NO_USER = { uid: 65_534, gid: 65_534 };
+const UNPRIVILEGED_USER = { uid: 65_534, gid: 65_534 };
 
 /** Throws Failure unless the service could use its program, port, files and folders. */
 export function checkSite(site: Site): void {
@@ -209,7 +209,7 @@ export function checkSite(site: Site): void {
     );
   const user = findServiceUser(site);
   const isDenied = (test: string) => (path: string) =>
-    spawnSync('test', [test, path], { ...(user ?? NO_USER), cwd: '/' }).status !== 0;
+    spawnSync('test', [test, path], { ...(user ?? UNPRIVILEGED_USER), cwd: '/' }).status !== 0;
   const entered = [process.execPath, LAUNCHER, ...folders.map((folder) => existingPart(dirname(folder)))];
   const denied = entered.find(isDenied('-x')) ?? files.find(isDenied('-r'));
   if (denied !== undefined)

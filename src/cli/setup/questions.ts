@@ -18,7 +18,7 @@ import { integer, networks, oneOf, path } from '../../server/settings/parsers.ts
 import { NotAllowed } from '../../server/settings/problems.ts';
 import type { SettingRow, WrittenRow } from '../../server/settings/row.ts';
 import { settingRows } from '../../server/settings/table.ts';
-import { defaultPlaces, layoutFor } from '../installation/layout.ts';
+import { defaultInstallPaths, layoutFor } from '../installation/layout.ts';
 import { jurisdictionsIn, listOf } from './declared-answers.ts';
 import { OURSELVES } from './declared-names.ts';
 
@@ -126,7 +126,7 @@ export const SEAL_NEEDS = ['nothing', 'people', 'machine'] as const;
 const never = () => false;
 /** The `fallback` of an optional question. */
 const none = () => '';
-const places = ({ folder }: Answers) => defaultPlaces(layoutFor(folder));
+const places = ({ folder }: Answers) => defaultInstallPaths(layoutFor(folder));
 /** Whether the answers describe a high-availability cluster, that is, name a PostgreSQL database. */
 const hasNodes = ({ store }: Answers) => store !== undefined;
 const listsKeyHost = ({ machines = '' }: Answers): boolean =>

@@ -16,7 +16,7 @@ import { unitCommand, unitText } from './service.ts';
  * Matches the lines of the server's unit that define what it runs. The other lines define its user and its
  * sandbox.
  */
-const OF_SERVER = /^(?:#|$|Type=|Exec|Restart|Timeout|LimitNOFILE=|AmbientCapabilities=)/;
+const SERVER_ONLY_LINES = /^(?:#|$|Type=|Exec|Restart|Timeout|LimitNOFILE=|AmbientCapabilities=)/;
 
 /**
  * Returns the unit that runs the checks. The checks read files that the API process can write, so they run
@@ -27,7 +27,7 @@ export function checkUnitText(site: Site, isAnotherNode = false): string {
   const lines = unitText(site).split('\n');
   const confinement = lines
     .slice(lines.indexOf('[Service]') + 1, lines.indexOf('[Install]'))
-    .filter((line) => !OF_SERVER.test(line));
+    .filter((line) => !SERVER_ONLY_LINES.test(line));
   return `[Unit]
 Description=Lockholm's weekly checks
 After=lockholm.service

@@ -15,7 +15,7 @@ import type { Settings } from '../../server/settings/settings.ts';
 import { CHECKS, LAUNCHER } from '../installation/layout.ts';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
-import { findChosenSnapshotFolder } from './on-demand-backups.ts';
+import { findChosenOnDemandBackupFolder } from './on-demand-backups.ts';
 import type { Site } from './plan.ts';
 
 const packaging = join(programFolder, '..', 'packaging');
@@ -93,7 +93,7 @@ export function giveToService(site: Site): void {
     data,
     findHsmHome(site.settings),
     ...(backup === null || isBucketUrl(backup) ? [] : [backup]),
-    findChosenSnapshotFolder(site.settings) ?? [],
+    findChosenOnDemandBackupFolder(site.settings) ?? [],
   ].flat();
   const beside = namesIn(dirname(seal)).map((name) => join(dirname(seal), name));
   const ofSeal = beside.filter((path) => path === seal || path.startsWith(`${seal}.`));
@@ -121,7 +121,7 @@ const quoteArgument = (path: string): string => quote(path).split('$').join('$$'
  * Matches the lines of the unit that are kept for a per-user service. A user's service manager cannot switch
  * users, and on many systems cannot create a sandbox.
  */
-const FOR_USERS =
+const USER_UNIT_LINES =
   /^(?:\[|Description|Documentation|Type|Exec|Restart|Timeout|UMask|Limit|MemorySwapMax|NoNewPrivileges|WantedBy)/;
 
 /**
@@ -189,7 +189,7 @@ export function unitText({ layout, settings }: Site): string {
   };
   const lines = readFileSync(join(packaging, 'lockholm.service'), 'utf8').trimEnd().split('\n');
   return lines
-    .filter((line) => layout.isSystem || FOR_USERS.test(line))
+    .filter((line) => layout.isSystem || USER_UNIT_LINES.test(line))
     .map((line) => {
       const [name = ''] = line.split('=');
       if (values[name] === null) return '';

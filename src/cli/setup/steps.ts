@@ -308,7 +308,7 @@ async function saveCredentials(plan: Plan): Promise<void> {
   const ca = join(recovery, 'ca.pem');
   if (existsSync(to) && !existsSync(from)) return;
   if (tls === 'auto') await ensureFile(ca, await readServiceFile(authorityPath(data)), PRIVATE);
-  const key = store === null ? await readFirstKey(from) : await createNodesKey(data);
+  const key = store === null ? await readFirstKey(from) : await createClusterRootAccessKey(data);
   await ensureFile(to, key + clientLines(plan), PRIVATE);
   await rm(from, { force: true });
   await syncFolder(data);
@@ -334,7 +334,7 @@ async function readFirstKey(path: string): Promise<string> {
 /**
  * Creates the first account's root access key on a high-availability cluster, and returns it as a profile.
  */
-async function createNodesKey(data: string): Promise<string> {
+async function createClusterRootAccessKey(data: string): Promise<string> {
   const { AccessKey } = await callOperator(data, 'CreateAccessKey', { AccountId: FIRST_ACCOUNT });
   const { AccessKeyId, SecretAccessKey } = assertDefined(AccessKey, 'access key');
   return credentialsSection('default', { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey });

@@ -9,7 +9,7 @@
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 
 /** The parts of a database row that its MAC covers. */
-export interface RowFacts {
+export interface RowMacInput {
   readonly table: string;
   readonly id: string;
   readonly version: number;
@@ -19,7 +19,7 @@ export interface RowFacts {
 const FORMAT = 1;
 
 /** Returns the 33-byte MAC. It covers table, id and version, so content cannot be moved to another row. */
-export function rowMac(rowKey: KeyObject, row: RowFacts): Buffer {
+export function rowMac(rowKey: KeyObject, row: RowMacInput): Buffer {
   const table = Buffer.from(row.table);
   const id = Buffer.from(row.id);
   const head = Buffer.allocUnsafe(1 + 4 + table.length + 4 + id.length + 8 + 4);
@@ -42,7 +42,7 @@ export const writerKey = (rowKey: KeyObject, name: string): Buffer =>
   createHmac('sha256', rowKey).update(`\0log/writer/${name}`).digest();
 
 /** Verifies a row's MAC in constant time. */
-export function rowIsAuthentic(rowKey: KeyObject, row: RowFacts, mac: Uint8Array): boolean {
+export function rowIsAuthentic(rowKey: KeyObject, row: RowMacInput, mac: Uint8Array): boolean {
   const expected = rowMac(rowKey, row);
   return mac.length === expected.length && timingSafeEqual(expected, mac);
 }

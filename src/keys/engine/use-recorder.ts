@@ -21,7 +21,7 @@ import { type MessageName, messages, type ReplyOf, type RequestOf } from './prot
 import { readBinding } from './tokens.ts';
 
 /** The most signatures of one key that get their own entry in one minute. Further ones are only counted. */
-export const SIGNATURE_LINES = 600;
+export const MAX_SIGNATURE_ENTRIES = 600;
 
 /** Resolves when an entry is on disk. Undefined if the entry is there already, which saves a promise. */
 type Stored = Promise<unknown> | undefined;
@@ -77,7 +77,7 @@ export class UseRecorder {
   /** Records a signature with the digest of what was signed. */
   sign(binding: Binding, { algorithm, type, message }: RequestOf<'sign'>): Stored {
     const state = this.#stateOf(binding);
-    if (state === undefined || state.signatures >= SIGNATURE_LINES) return this.use(binding);
+    if (state === undefined || state.signatures >= MAX_SIGNATURE_ENTRIES) return this.use(binding);
     state.signatures += 1;
     const isDigest = message.length === messageSize(algorithm, type);
     const digest = isDigest ? Buffer.from(message).toString('hex') : hash('sha256', message);

@@ -18,7 +18,7 @@ import {
   spkiOfKey,
 } from './certificates.ts';
 import { certificationOf, certify, isCurrent, keyCertificates, newClusterKey } from './cluster-key.ts';
-import { kinds, OWN_KINDS, type ValueOf } from './files/objects.ts';
+import { FIRST_LOCAL_KIND, kinds, type ValueOf } from './files/objects.ts';
 import type { StoreMetadata } from './files/store.ts';
 import type { Change, Vault } from './files/vault.ts';
 import { signHandover } from './members/approval.ts';
@@ -54,7 +54,11 @@ function opensWith({ mode, unlockKey, formerUnlockKey }: NewCluster): Buffer {
 }
 
 /** Returns the metadata that the superblock stores for this cluster. */
-const factsFor = (ids: HsmIds, cluster: NewCluster, locked: Locked): Omit<StoreMetadata, 'wraps'> => ({
+const storeMetadataFor = (
+  ids: HsmIds,
+  cluster: NewCluster,
+  locked: Locked,
+): Omit<StoreMetadata, 'wraps'> => ({
   ...ids,
   ...locked,
   opensWith: opensWith(cluster),
@@ -81,7 +85,7 @@ export function rewriteForNewCredentials(hsm: UnlockedHsm, hostSecret: KeyObject
     recertify(hsm, hostSecret);
     return true;
   }
-  const wanted = factsFor(ids, cluster, facts);
+  const wanted = storeMetadataFor(ids, cluster, facts);
   if (!opensWith(cluster).equals(facts.opensWith)) vault.rewrite(wanted, wrapsFor(cluster, hostSecret));
   else if (facts.tamperAnswer !== cluster.tamperAnswer) vault.store.update(wanted);
   return false;
@@ -94,7 +98,7 @@ export function rewriteForNewCredentials(hsm: UnlockedHsm, hostSecret: KeyObject
 function recertify({ cluster, vault, identity, parts: { ids } }: UnlockedHsm, hostSecret: KeyObject): void {
   draftIdentity(vault, ids, cluster, identity.key);
   try {
-    const facts = factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret));
+    const facts = storeMetadataFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret));
     vault.rewrite(facts, wrapsFor(cluster, hostSecret));
   } catch (error) {
     vault.draft('identity', 'identity', identity);
@@ -134,7 +138,7 @@ export function createCluster(vault: Vault, ids: HsmIds, mode: number, hostSecre
   vault.draft('cluster', 'cluster', cluster);
   vault.draft('identity', 'identity', { key: newKey(), certificate: '' });
   const locked = { lockedKey: Buffer.alloc(0), lockedCertificate: '' };
-  vault.rewrite(factsFor(ids, cluster, locked), wrapsFor(cluster, hostSecret));
+  vault.rewrite(storeMetadataFor(ids, cluster, locked), wrapsFor(cluster, hostSecret));
 }
 
 /**
@@ -156,7 +160,7 @@ export function initialize(
   vault.draft('cluster', 'cluster', cluster);
   vault.draft('identity', 'identity', identityFor(ids, cluster, key));
   try {
-    const facts = factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret));
+    const facts = storeMetadataFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret));
     vault.rewrite(facts, wrapsFor(cluster, hostSecret));
   } catch (error) {
     vault.draft('cluster', 'cluster', before);
@@ -190,9 +194,9 @@ export async function activate(
   vault.draft('cluster', 'cluster', cluster);
   vault.draft('user', user, admin);
   draftIdentity(vault, ids, cluster, newKey());
-  admitSelf(hsm, user);
+  addSelfAsMember(hsm, user);
   try {
-    const facts = factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret));
+    const facts = storeMetadataFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret));
     vault.rewrite(facts, wrapsFor(cluster, hostSecret));
   } catch (error) {
     vault.draft('cluster', 'cluster', before);
@@ -235,7 +239,7 @@ export function joinCluster(
   const handover = signHandover(approvedKey, cluster.key, sponsor, key);
   draftIdentity(vault, { ...ids, handover }, cluster, key);
   vault.rewrite(
-    factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret)),
+    storeMetadataFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret)),
     wrapsFor(cluster, hostSecret),
   );
 }
@@ -263,9 +267,9 @@ export function restoreFromBackup(
   if (cluster === undefined || modes[cluster.mode] === undefined || cluster.unlockKey.length === 0)
     throw new HsmError('refused', 'the backup does not contain a cluster that is activated');
   draftIdentity(vault, ids, cluster, newKey());
-  admitSelf(load(), 'restore');
+  addSelfAsMember(load(), 'restore');
   vault.rewrite(
-    factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret)),
+    storeMetadataFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret)),
     wrapsFor(cluster, hostSecret),
   );
 }
@@ -281,7 +285,7 @@ export function recordIdentity({ identity, audit }: UnlockedHsm): void {
  */
 function draftShared(vault: Vault, changes: readonly Change[]): void {
   for (const change of changes) {
-    if (change.kind >= OWN_KINDS) throw new HsmError('refused', 'a change has an unknown kind');
+    if (change.kind >= FIRST_LOCAL_KIND) throw new HsmError('refused', 'a change has an unknown kind');
     vault.draftReceived(change);
   }
 }
@@ -291,7 +295,7 @@ function draftIdentity(vault: Vault, ids: CertificateSubject, cluster: NewCluste
 }
 
 /** Adds this HSM to the cluster's member list, as approved by `by`. */
-function admitSelf(hsm: UnlockedHsm, by: string): void {
+function addSelfAsMember(hsm: UnlockedHsm, by: string): void {
   const { ids, vault } = hsm.parts;
   vault.draft('member', ids.hsmId, {
     identity: spkiOfKey(hsm.identity.key),

@@ -10,7 +10,7 @@
 
 import { appendFileSync, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { storePath } from '../../base/files/data-files.ts';
+import { databasePath } from '../../base/files/data-files.ts';
 import { SealError } from './file/error.ts';
 
 /**
@@ -19,7 +19,7 @@ import { SealError } from './file/error.ts';
  */
 export const usersNotePath = (seal: string): string => `${seal}.used-by`;
 
-const hasData = (folder: string): boolean => existsSync(storePath(folder));
+const hasData = (folder: string): boolean => existsSync(databasePath(folder));
 
 /**
  * Returns the data folders that have used the seal. A seal inside a data folder is used by that folder, and

@@ -61,7 +61,7 @@ interface Announced {
 }
 
 /** Describes to the operator what a change of the seal does on a node. */
-const ONLY_WRITTEN =
+const SEAL_CHANGE_EFFECT =
   'Write the changed seal to the data folder of this node. It takes effect when the nodes are started with it.';
 
 /** Joins the cluster. From then on, this node sends heartbeats and may become the leader. */
@@ -84,7 +84,7 @@ export async function joinNodes(
     jobOwner: 'leader',
     heartbeats,
     bundles: bundlesInDatabase(postgres.database),
-    sealChanges: { effects: [ONLY_WRITTEN], announce: recordHost },
+    sealChanges: { effects: [SEAL_CHANGE_EFFECT], announce: recordHost },
     refusedServices: refusedServices(settings),
     backedUp: async () => (await backup)?.save('long'),
     countAlive() {

@@ -10,7 +10,7 @@ import type { Log } from '../../base/log.ts';
 import { SharedBacklog } from '../backup/nodes/shared-backlog.ts';
 import type { Gap } from '../history/gaps.ts';
 import { followJournal } from '../log-tree/check-rows.ts';
-import { offerJournal } from '../log-tree/journal-token.ts';
+import { serveAuditLogReads } from '../log-tree/journal-token.ts';
 import { bundlesInDatabase } from '../log-tree/tree/bundle-store.ts';
 import { PostgresJournalStore } from '../platform/audit/journal/postgres-store.ts';
 import { fenceCommits, Leadership } from '../platform/database/leader.ts';
@@ -65,7 +65,7 @@ async function openPostgres(
     leader: new Leadership(),
     journalStore: new PostgresJournalStore(postgres),
     journalFence: () => endedSeal(sealGeneration),
-    offerJournal: (journal) => offerJournal(journal, data, closing),
+    offerJournal: (journal) => serveAuditLogReads(journal, data, closing),
     openBacklog: (journalled) => new SharedBacklog(journalled),
     fenceCommits: (store) => fenceCommits(fenceSeal(store, () => sealGeneration)),
     restartNeeded: undefined,

@@ -13,7 +13,7 @@ import { quoteForShell } from '../../base/text/printable.ts';
 import type { RolledBackError } from '../backup/errors.ts';
 import { isReplacing } from '../backup/replace-data.ts';
 import { placeOperatorSocket } from '../operator/socket.ts';
-import { HELD, type RecoveryMode } from '../recovery/recovery-mode.ts';
+import { RECOVERY_MODE_ERROR, type RecoveryMode } from '../recovery/recovery-mode.ts';
 import type { Settings } from '../settings/settings.ts';
 import { answerProbes, httpServer } from '../startup/probes.ts';
 
@@ -44,7 +44,7 @@ export function recoveryModeApiProcess({ data, adminListen }: Settings, log: Log
       if (adminListen !== null)
         closing.defer(await answerProbes(adminListen, 'RecoveryMode', 'run lockholm recover'));
       const operator = closing.adopt(
-        httpServer(() => [503, { code: HELD, message: message(), hold: current }]),
+        httpServer(() => [503, { code: RECOVERY_MODE_ERROR, message: message(), hold: current }]),
         (server) => void server.close().closeAllConnections(),
       );
       closing.defer(await placeOperatorSocket(data, (path) => once(operator.listen({ path }), 'listening')));

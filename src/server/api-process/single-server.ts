@@ -6,7 +6,7 @@
 import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { journalPath, storePath } from '../../base/files/data-files.ts';
+import { databasePath, journalPath } from '../../base/files/data-files.ts';
 import { freeSpace, keepStartReserve } from '../../base/files/disk-space.ts';
 import type { Log } from '../../base/log.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
@@ -84,7 +84,7 @@ async function reopenStore({ settings: { data, adminListen }, log }: StartContex
   using probes = new DisposableStack();
   for (let isFirst = true; ; isFirst = false) {
     try {
-      return await openSqliteStore(storePath(data));
+      return await openSqliteStore(databasePath(data));
     } catch (error) {
       if (!isDiskFailure(error)) throw error;
       if (isFirst) log.error(DISK_FAILING, { error });
@@ -109,7 +109,7 @@ async function openStore({ settings: { data, adminListen }, log }: StartContext)
     if (adminListen !== null) probes ??= answerProbes(adminListen, 'Starting', () => reason).catch(nothing);
   };
   try {
-    return await openSqliteStore(storePath(data), { onRebuild });
+    return await openSqliteStore(databasePath(data), { onRebuild });
   } finally {
     (await probes)?.();
   }
@@ -158,7 +158,7 @@ async function openFolder(context: StartContext, isRestart: boolean): Promise<Op
 }
 
 function checkInBackground(sqlite: SqliteStore, { settings, log }: StartContext): void {
-  if (statSync(storePath(settings.data)).size > CHECKED_AT_START_BYTES) return;
+  if (statSync(databasePath(settings.data)).size > CHECKED_AT_START_BYTES) return;
   sqlite.verify().catch((error: unknown) => {
     // Log only corruption. If the check cannot run at all, the scrub reports that.
     if (isCorruption(error))

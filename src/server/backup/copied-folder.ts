@@ -7,7 +7,7 @@
  * folder. A server that starts under another path checks whether the original is still there.
  */
 import { readFile, stat } from 'node:fs/promises';
-import { nodePath, storePath } from '../../base/files/data-files.ts';
+import { databasePath, nodePath } from '../../base/files/data-files.ts';
 import { isRefusedBySandbox } from '../../base/processes/confined.ts';
 import { printable } from '../../base/text/printable.ts';
 import { BackupError } from './errors.ts';
@@ -40,8 +40,8 @@ async function hasOriginal(
   pointTime: number,
   { data, writer }: Pick<BackupSource, 'data' | 'writer'>,
 ) {
-  const own = await stat(storePath(data), { bigint: true });
-  const other = await stat(storePath(folder), { bigint: true });
+  const own = await stat(databasePath(data), { bigint: true });
+  const other = await stat(databasePath(folder), { bigint: true });
   if (own.dev === other.dev && own.ino === other.ino) return false;
   // The sandbox may hide the other folder's `node` file, except for its age. A server that was set up there
   // after a move is newer than the recovery point.

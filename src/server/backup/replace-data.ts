@@ -16,7 +16,7 @@ import { replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts
  * Matches the files and subfolders of the data folder that are replaced. The seal, certificates, settings and
  * locks stay.
  */
-const STATE =
+const REPLACED_ENTRIES =
   /^(?:lockholm\.db.*|node|journal|tiles|objects|volumes|volume-captures|hsm|hsm-.*|unsaved-keys\.json)$/;
 
 export const recoveringPath = (data: string): string => join(data, 'recovering');
@@ -32,7 +32,7 @@ export async function replaceData(data: string): Promise<void> {
   if (!isReplacing(data)) return;
   if (existsSync(readyPath(data))) {
     await mkdir(replacedPath(data), { recursive: true, mode: 0o700 });
-    await moveEntries(data, replacedPath(data), (name) => STATE.test(name));
+    await moveEntries(data, replacedPath(data), (name) => REPLACED_ENTRIES.test(name));
     await rename(readyPath(data), movingPath(data));
     await syncFolder(recoveringPath(data));
   }

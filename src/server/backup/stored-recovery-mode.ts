@@ -55,7 +55,7 @@ export async function refuseInRecoveryMode(comparison: Promise<unknown> | undefi
 /**
  * Makes the next API process treat the data as restored to an earlier time, so that it suspends all accounts.
  */
-export async function keepHeldData(data: string): Promise<void> {
+export async function acceptRolledBackData(data: string): Promise<void> {
   // The file is empty if the disk was full.
   const time = Number(await readFile(recoveryModePath(data), 'utf8')) || 0;
   const pending: PendingRestore = {

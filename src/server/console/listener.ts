@@ -5,7 +5,7 @@
 
 import type { HttpHead } from '../../base/net/http-head.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
-import { cloneExports } from '../../base/processes/clone-exports.ts';
+import { gitCloneShellSetup } from '../../base/processes/clone-exports.ts';
 import { HttpListener, type ListenerOptions } from '../platform/api/http/listener.ts';
 import type { Protocol, Reply } from '../platform/api/protocol.ts';
 import type { Authenticator } from '../platform/auth/authenticator.ts';
@@ -42,7 +42,7 @@ export async function startConsole(
   const address = consoleListen ?? CONSOLE_ADDRESS;
   // `exports` is a shell line that sets up the CLI of a Git clone. It contains local paths, so only a console
   // on loopback gets it.
-  const exports = consoleUrl === null && isLoopback(address.host) && cloneExports(live.current.data);
+  const exports = consoleUrl === null && isLoopback(address.host) && gitCloneShellSetup(live.current.data);
   const config = () => ({ ...configOf(live.current), ...(exports && { exports }) });
   const site = new ConsoleSite(config);
   const listener = new HttpListener({

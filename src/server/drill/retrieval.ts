@@ -5,7 +5,7 @@
  */
 
 import { isoTime } from '../../base/aws/operator-shapes.ts';
-import { storePath } from '../../base/files/data-files.ts';
+import { databasePath } from '../../base/files/data-files.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
 import { openUnverifiedRows } from '../platform/database/sqlite/inspect.ts';
@@ -76,7 +76,7 @@ function isNeeded(table: string, id: string, { bucket, path }: RetrievalOptions)
  */
 async function checkSelection(folder: string, time: number, options: RetrievalOptions): Promise<void> {
   const { bucket, path } = options;
-  using rows = openUnverifiedRows(storePath(folder));
+  using rows = openUnverifiedRows(databasePath(folder));
   const found = await rows.get(bucketTable, bucket);
   const absent = (name: string) =>
     `${name} did not exist at ${isoTime(time)}, the last recovery point up to that time.`;

@@ -22,7 +22,7 @@ export type Gap = PendingGap;
 
 const gapsTable = settingTable.as<{ readonly gaps: readonly Gap[] }>();
 /** The number of gaps that are kept in the database. */
-const KEPT = 100;
+const MAX_STORED_GAPS = 100;
 
 /** Returns the latest gaps, oldest first. */
 export const listGaps = async (rows: Pick<Rows, 'get'>): Promise<readonly Gap[]> =>
@@ -47,7 +47,7 @@ export async function recordGap(
     const copies = (await listAccountIds(rows))
       .flatMap((id) => parseAccountId(id) ?? [])
       .map((id) => encodeServerEvent(events, JOURNAL_GAP, facts, [rootArn(id)], id));
-    const all = [...gaps.filter((known) => known.number !== number), gap].slice(-KEPT);
+    const all = [...gaps.filter((known) => known.number !== number), gap].slice(-MAX_STORED_GAPS);
     const change = joinChanges(
       gapsTable.upsert(GAPS_ROW, before, { gaps: all }),
       await Array.fromAsync(scanAllPastDamage(rows, consoleKeyTable, ''), (row) =>

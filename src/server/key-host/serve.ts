@@ -54,7 +54,7 @@ export async function serveKeys(settings: Settings, read: () => Settings): Promi
   });
   await ensureHostKey(settings.keyHostKey, KEY_HOST, data);
   const reloads = new TaskQueue();
-  const reload = () => reloads.run(() => readAdmission(listener, read));
+  const reload = () => reloads.run(() => loadAccessRules(listener, read));
   const cutOff = () => reloads.run(() => revokeAllServers(listener, read, data));
   await reload();
   const port = await explainListenError(settings.listen, listener.listen(settings.listen));
@@ -117,7 +117,7 @@ async function revokeAllServers(
     const { keyHostKey } = read();
     await replaceKeyHostKey(keyHostKey, data);
     await listener.enginesStopped();
-    await readAdmission(listener, read);
+    await loadAccessRules(listener, read);
     log('key-replaced', {});
     return keyHostKey;
   } catch (cause) {
@@ -132,7 +132,7 @@ async function revokeAllServers(
  * Loads the pre-shared key and the allowed networks. If they cannot be read, no server is accepted, because
  * the operator may be trying to revoke a server's access.
  */
-async function readAdmission(listener: KeyHostListener, read: () => Settings): Promise<void> {
+async function loadAccessRules(listener: KeyHostListener, read: () => Settings): Promise<void> {
   try {
     const { keyHostKey, keyHostAllow } = read();
     listener.admit({ key: await readPresharedKey(keyHostKey, KEY_HOST), networks: keyHostAllow });

@@ -83,7 +83,7 @@ const isNamedBy = (name: string, given: string): boolean =>
 
 const describeKey = (row: KeyRow, since: number | undefined): KeyUses => ({
   Key: row.name,
-  ...judge(row, since),
+  ...evaluateKeyUse(row, since),
   ...(row.usage !== '' && { KeyUsage: row.usage }),
   FirstSeen: isoTime(row.first_seen),
   ...(row.last_use !== null && { LastUse: isoTime(row.last_use) }),
@@ -93,7 +93,7 @@ const describeKey = (row: KeyRow, since: number | undefined): KeyUses => ({
  * Decides whether a key was used. It counts as unused only if the attacker could reach it solely through this
  * key host, and did not do so.
  */
-function judge(row: KeyRow, since: number | undefined): Pick<KeyUses, 'Answer' | 'Note'> {
+function evaluateKeyUse(row: KeyRow, since: number | undefined): Pick<KeyUses, 'Answer' | 'Note'> {
   if (row.last_use !== null && row.last_use >= (since ?? 0)) return { Answer: 'used' };
   if (since === undefined) return { Answer: 'unknown', Note: 'the start of the intrusion is not given' };
   if (row.first_seen >= since) return { Answer: 'unknown', Note: 'first seen after the intrusion began' };

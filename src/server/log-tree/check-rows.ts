@@ -21,7 +21,7 @@ import type { StartContext } from '../settings/start-context.ts';
  * them, so refusing one of their rows later would leave no way to accept it. Accounts are not included,
  * because an account whose row is damaged or refused is simply suspended.
  */
-const NEEDED_TO_ACCEPT = [settingTable, sharedSettingsTable, rulesTable, actionTable];
+const TABLES_CHECKED_AT_STARTUP = [settingTable, sharedSettingsTable, rulesTable, actionTable];
 
 interface SavedApiProcess extends Pick<StartContext, 'log'> {
   readonly freshRows: { readonly log: Pick<FreshRows['log'], 'hasUnsavedChanges' | 'catchUp' | 'save'> };
@@ -49,7 +49,7 @@ export async function checkRowsAtStart(
 ): Promise<void> {
   if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
   await freshRows.holdIfIncomplete();
-  await freshRows.compare([...NEEDED_TO_ACCEPT, ...laterTables]);
+  await freshRows.compare([...TABLES_CHECKED_AT_STARTUP, ...laterTables]);
 }
 
 /**

@@ -13,7 +13,7 @@ import { readJournal } from './operations/read-journal.ts';
  * Writes a token to the data folder, and returns the operation that reads the audit log for a caller who has
  * the token.
  */
-export async function offerJournal(journal: BlockJournal, data: string, closing: AsyncDisposableStack) {
+export async function serveAuditLogReads(journal: BlockJournal, data: string, closing: AsyncDisposableStack) {
   const token = randomBytes(32).toString('hex');
   await replaceFileDurably(journalTokenPath(data), token, 0o600);
   closing.defer(() => rm(journalTokenPath(data), { force: true }));

@@ -13,7 +13,7 @@ import type { Audit } from '../platform/audit/open-audit.ts';
 import type { ApiProcessRows } from '../platform/database/rows-contract.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
-import type { offerJournal } from './journal-token.ts';
+import type { serveAuditLogReads } from './journal-token.ts';
 import { findTampering } from './tampering.ts';
 import type { ServerTree, TreeStatus } from './tree/tree.ts';
 
@@ -24,7 +24,7 @@ export interface WatchedLog {
   readonly freshRows: FreshRows;
   readonly tree: ServerTree;
   /** The operation that reads the audit log. Present if the log is not in the data folder. */
-  readonly journalOperation: Awaited<ReturnType<typeof offerJournal>> | undefined;
+  readonly journalOperation: Awaited<ReturnType<typeof serveAuditLogReads>> | undefined;
 }
 
 interface LogState {

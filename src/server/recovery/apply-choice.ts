@@ -20,8 +20,8 @@ import { recordRestore, resetChangeFeed } from '../platform/database/postgres/lo
 import { sharedSettingsTable } from '../settings/shared-row.ts';
 import { emptiedTables } from './emptied-tables.ts';
 import { findNewest, type ReconcilerParts, rollPartsFor } from './newest-point.ts';
-import { acceptLostCommits, countOpening, type Outcome } from './reconciler.ts';
-import type { Choice } from './recovery-mode.ts';
+import { acceptLostCommits, type Outcome, openGateAndClearReports } from './reconciler.ts';
+import type { RecoveryChoice } from './recovery-mode.ts';
 import { applyPoints, findMissed } from './roll-forward.ts';
 import { readLiveNodes, readStoredState, reportedLosses, type StoredState } from './stored-state.ts';
 
@@ -31,7 +31,7 @@ import { readLiveNodes, readStoredState, reportedLosses, type StoredState } from
  * @throws BackupError if the choice is not possible. The choice's file is then removed too.
  */
 export async function applyRecoveryChoice(
-  choice: Choice,
+  choice: RecoveryChoice,
   data: string,
   parts: ReconcilerParts,
 ): Promise<void> {
@@ -58,13 +58,13 @@ export const openForRestore = (
   enterGate(parts.database, async (inside) => {
     const { restore } = (await readStoredState(inside, parts.postgres, parts.engine)) ?? {};
     if (restore?.id !== id || restore.promoted === 'no')
-      return { is: 'open', head: await countOpening(inside), gap: null, isIntact: false };
+      return { is: 'open', head: await openGateAndClearReports(inside), gap: null, isIntact: false };
     if (!inside.head.isOpen) await closeGate(inside);
     return undefined;
   });
 
 async function markRestored(
-  { id, way }: Choice,
+  { id, way }: RecoveryChoice,
   inside: InsideGate,
   newest: Archive<RecoveryPoint> | undefined,
   parts: ReconcilerParts,

@@ -11,7 +11,7 @@ import { sharedSettingsTable } from '../settings/shared-row.ts';
  * they describe the database and its bucket. The other such tables are emptied, because an outdated row in
  * them could cause a live object to be deleted.
  */
-const KEPT: readonly Table<object>[] = [
+const TABLES_KEPT_ON_ROLL_FORWARD: readonly Table<object>[] = [
   claimTable,
   leaderTable,
   endedSealTable,
@@ -24,4 +24,6 @@ const KEPT: readonly Table<object>[] = [
  * for damage (the scrub) deletes damaged rows of these tables instead of repairing them.
  */
 export const emptiedTables = ({ allTables }: Pick<Tables, 'allTables'>): readonly string[] =>
-  allTables.filter((table) => table.backup === 'never' && !KEPT.includes(table)).map(({ name }) => name);
+  allTables
+    .filter((table) => table.backup === 'never' && !TABLES_KEPT_ON_ROLL_FORWARD.includes(table))
+    .map(({ name }) => name);

@@ -183,7 +183,7 @@ export class Reconciler {
   /** Stores this node's report. Returns undefined if the outcome depends on the backup repository. */
   async #report(inside: InsideGate): Promise<Outcome | undefined> {
     const state = await this.#read(inside);
-    if (state === undefined) return this.#passEmpty(await countOpening(inside));
+    if (state === undefined) return this.#passEmpty(await openGateAndClearReports(inside));
     const { node, wasServing } = this.#own;
     const loss = await this.#findOwnLoss(state);
     if (inside.head.isOpen && loss !== 'decisions') return this.#recordLateLoss(state, loss);
@@ -331,7 +331,7 @@ export class Reconciler {
   }
 
   async #open(inside: InsideGate, gap: Gap | null, isIntact: boolean): Promise<Outcome> {
-    return { is: 'open', head: await countOpening(inside), gap, isIntact };
+    return { is: 'open', head: await openGateAndClearReports(inside), gap, isIntact };
   }
 }
 
@@ -351,7 +351,7 @@ export async function recoveryModeForRepository(database: Queryable, point: numb
  * Makes every node check the database before it writes again, and returns the head. This opens the gate, and
  * deletes the reports.
  */
-export async function countOpening(inside: InsideGate): Promise<GateHead> {
+export async function openGateAndClearReports(inside: InsideGate): Promise<GateHead> {
   await inside.query('DELETE FROM lockholm.report');
   await inside.query('UPDATE lockholm.head SET opening = opening + 1');
   return readGateHead(inside);

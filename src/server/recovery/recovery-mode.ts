@@ -6,7 +6,7 @@ import { recoveryChoicePath } from '../../base/files/data-files.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 
 /** The error code with which an API process in recovery mode refuses every call from the CLI. */
-export const HELD = 'HeldException';
+export const RECOVERY_MODE_ERROR = 'HeldException';
 
 /** Describes why the server is in recovery mode, and what the operator can do. */
 export interface RecoveryMode {
@@ -26,12 +26,12 @@ export interface RecoveryMode {
  * The operator's choice for the database of a high-availability cluster: roll it forward from the backup, or
  * keep it as it is. `id` becomes the id of the restore.
  */
-export interface Choice {
+export interface RecoveryChoice {
   readonly id: string;
   readonly way: 'forward' | 'keep';
 }
 
-export async function readChoice(data: string): Promise<Choice | undefined> {
+export async function readChoice(data: string): Promise<RecoveryChoice | undefined> {
   const text = await readFileIfExists(recoveryChoicePath(data));
-  return text === undefined ? undefined : (JSON.parse(text) as Choice);
+  return text === undefined ? undefined : (JSON.parse(text) as RecoveryChoice);
 }

@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
 import { messageOf } from '../../base/errors.ts';
-import { storePath } from '../../base/files/data-files.ts';
+import { databasePath } from '../../base/files/data-files.ts';
 import { hardened } from '../../base/processes/hardening.ts';
 import { quoteForShell } from '../../base/text/printable.ts';
 import { checkServerFiles } from '../operator/tls/tls.ts';
@@ -29,7 +29,7 @@ export async function findStartProblems(settings: Settings): Promise<readonly st
   const checks: readonly (() => unknown)[] = [
     () => checkEveryStart(settings),
     () => store === null && requireWholeFolder(data),
-    () => store === null && requireSpaceForCopy(storePath(data)),
+    () => store === null && requireSpaceForCopy(databasePath(data)),
     () => checkSeal(settings),
     () => checkServerFiles(settings),
     () => checkRepository(settings),

@@ -16,12 +16,12 @@ import { ignoreMissing } from '../../base/files/missing-files.ts';
 import { eraseHsmFiles, hsmMarksPath, hsmsPath } from '../../keys/hsm-host/files.ts';
 
 /** The name of the marker file, which contains the path of the earlier home. */
-const NOTE = 'moved-from';
+const MOVED_FROM_FILE = 'moved-from';
 
 /** Moves the files. No HSM may be running. If `to` is a home already, this only completes an earlier move. */
 export async function moveHsmFiles(from: string, to: string): Promise<void> {
   if (!existsSync(hsmsPath(to))) await copyHome(from, to);
-  const note = join(hsmsPath(to), NOTE);
+  const note = join(hsmsPath(to), MOVED_FROM_FILE);
   const earlier = await readFileIfExists(note);
   if (earlier === undefined) return;
   await eraseHome(earlier);
@@ -36,7 +36,7 @@ async function copyHome(from: string, to: string): Promise<void> {
   try {
     await copyFolder(hsmMarksPath(from), hsmMarksPath(to));
     await copyFolder(hsmsPath(from), partial);
-    await replaceFileDurably(join(partial, NOTE), from, 0o600);
+    await replaceFileDurably(join(partial, MOVED_FROM_FILE), from, 0o600);
     await syncFolder(to);
   } catch (error) {
     await discard();

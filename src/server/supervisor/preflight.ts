@@ -8,7 +8,7 @@ import { accessSync, constants, existsSync, readdirSync, realpathSync } from 'no
 import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
-import { journalPath, nodePath, storePath } from '../../base/files/data-files.ts';
+import { databasePath, journalPath, nodePath } from '../../base/files/data-files.ts';
 import { checkFolderAccess, DataFolderError, hasMarkerFile } from '../../base/files/data-folder.ts';
 import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
 import { KEY_HOST, readPresharedKey } from '../../keys/hosts/preshared-key.ts';
@@ -124,7 +124,7 @@ export function checkSeal({ seal, data, keyHost }: Settings): void {
  * may need another seal, and the only copy of a new seal would be lost with the node.
  */
 function checkNodeStart({ data, seal, keyHost }: Settings): void {
-  if (existsSync(storePath(data)) || existsSync(hsmsPath(data)))
+  if (existsSync(databasePath(data)) || existsSync(hsmsPath(data)))
     throw new DataFolderError(
       'foreign',
       `${data} has the data of another server, which --store would ignore: give the node an empty folder with --data`,
@@ -161,7 +161,7 @@ const RESTORE =
  * lost. A first start creates them in that order, so each proves that those before it existed.
  */
 export function requireWholeFolder(data: string): void {
-  const store = storePath(data);
+  const store = databasePath(data);
   const journal = journalPath(data);
   const node = nodePath(data);
   const hasJournal = holdsEvents(journal);

@@ -57,10 +57,10 @@ export const API_PROCESS_FLAGS = [
  * used.
  */
 export function startSupervisor(options: SupervisorOptions): Supervisor {
-  return new Running(options);
+  return new RunningSupervisor(options);
 }
 
-class Running implements Supervisor {
+class RunningSupervisor implements Supervisor {
   readonly stopped: Promise<number>;
   readonly #options: SupervisorOptions;
   readonly #log: Log;

@@ -14,7 +14,7 @@ import type { CoveredAction } from './rules.ts';
  * Maps each operation to the kind of action whose rule applies to it. An operation that the server no longer
  * has MUST stay in this table, because old logs contain it.
  */
-export const APPROVED_OPERATIONS: ReadonlyMap<string, CoveredAction> = new Map([
+export const OPERATIONS_NEEDING_APPROVAL: ReadonlyMap<string, CoveredAction> = new Map([
   ['AcceptRows', 'restore'],
   ['AcknowledgeClock', 'clock'],
   ['AddSealSlot', 'seal'],
@@ -41,7 +41,7 @@ export const APPROVED_OPERATIONS: ReadonlyMap<string, CoveredAction> = new Map([
 ]);
 
 /** The operations that always need an approval, even on a server that has no custodians yet. */
-export const ALWAYS_APPROVED = ['PutRules', 'ProduceOrder', 'DelayOrderNotice'];
+export const ALWAYS_NEED_APPROVAL = ['PutRules', 'ProduceOrder', 'DelayOrderNotice'];
 
 /** The events that can exist only for a legal order whose `ProduceOrder` was approved. */
 export const ORDER_EFFECTS = ['OrderNotice', 'OrderKeyUsed', 'OrderItemDisclosed', 'OrderProduced'];
@@ -78,8 +78,8 @@ export function isForAccount(statement: Statement, account: string): boolean {
 }
 
 /**
- * Returns whether a logged call of one of `APPROVED_OPERATIONS` was exempt from approval, for example as a
- * dry run.
+ * Returns whether a logged call of one of `OPERATIONS_NEEDING_APPROVAL` was exempt from approval, for example
+ * as a dry run.
  */
 export function isExempt({ envelope, body }: ParsedEvent): boolean {
   const input = body?.requestParameters;

@@ -22,10 +22,10 @@ import { TlogError } from '../../base/tlog/error.ts';
 import { ENTRY_LOST, JOURNAL_GAP, type ParsedEvent } from '../log/entry.ts';
 import type { ApprovedAction, Review, Signed } from './actions.ts';
 import {
-  ALWAYS_APPROVED,
-  APPROVED_OPERATIONS,
+  ALWAYS_NEED_APPROVAL,
   isExempt,
   isForAccount,
+  OPERATIONS_NEEDING_APPROVAL,
   ORDER_EFFECTS,
 } from './approved-operations.ts';
 import type { Rules } from './rules.ts';
@@ -223,14 +223,14 @@ export class ApprovalCheck {
     const { envelope, body } = event;
     // Earlier versions logged a review without the statement that its signature covers.
     if (envelope.name === 'ReviewAction') this.#leaveUnchecked('review', name);
-    if (!APPROVED_OPERATIONS.has(envelope.name)) return;
+    if (!OPERATIONS_NEEDING_APPROVAL.has(envelope.name)) return;
     if (body === undefined) {
-      if (ALWAYS_APPROVED.includes(envelope.name)) this.skip();
+      if (ALWAYS_NEED_APPROVAL.includes(envelope.name)) this.skip();
       this.#leaveUnchecked('body', name);
       return;
     }
     if (isExempt(event)) return;
-    if (ALWAYS_APPROVED.includes(envelope.name) || !this.#rules.canBe(''))
+    if (ALWAYS_NEED_APPROVAL.includes(envelope.name) || !this.#rules.canBe(''))
       throw new TlogError('mismatch', `${name} has no approval`);
     this.#adopt('', name);
   }
@@ -270,7 +270,7 @@ export class ApprovalCheck {
     const file = requireSigned({ statement: approval.statement }, approval.signatures);
     const { statement } = file;
     if (statement.server !== this.#server) throw new Error('it was given for another server');
-    if (statement.action !== (APPROVED_OPERATIONS.get(statement.operation) ?? statement.action))
+    if (statement.action !== (OPERATIONS_NEEDING_APPROVAL.get(statement.operation) ?? statement.action))
       throw new Error(`it has the quorum for "${statement.action}", which does not cover its operation`);
     const rules = this.#rules.textOf(statement.rules);
     if (rules === undefined && statement.rules !== '') {

@@ -34,11 +34,11 @@ export type AccountDigest = {
    * `journal`.
    */
   readonly start?: number;
-  readonly journal?: JournalState;
+  readonly journal?: LoggedServerState;
 };
 
 /** The state of the audit log and of the approval rules at the time when a digest was written. */
-export type JournalState = {
+export type LoggedServerState = {
   /** The index of the oldest entry that the audit log still had. */
   readonly first: number;
   /** The hash of the rules for multi-party approval, or empty if the server had no such rules. */
@@ -101,7 +101,7 @@ export function parseDigest(entry: Pick<EntryBytes, 'body'>): AccountDigest {
   return { from, to, count, hash, previous, start, journal };
 }
 
-function isJournalState(value: unknown): value is JournalState {
+function isJournalState(value: unknown): value is LoggedServerState {
   const { first, rules, expiry } = Object(value);
   if (!isCount(first) || !(rules === '' || isHash(rules))) return false;
   if (expiry === undefined) return true;

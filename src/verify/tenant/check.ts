@@ -17,18 +17,18 @@ import { TlogError } from '../../base/tlog/error.ts';
 import { verifyConsistency, verifyInclusion } from '../../base/tlog/merkle.ts';
 import { parseVerifierKey, type VerifierKey } from '../../base/tlog/note.ts';
 import { ApprovalCheck } from '../approvals/replay.ts';
-import type { Expiry, JournalState } from '../log/account-digest.ts';
+import type { Expiry, LoggedServerState } from '../log/account-digest.ts';
 import type { ParsedEvent } from '../log/entry.ts';
 import type { Trust } from '../log/trust.ts';
 import { requireCosignatures } from '../log/witnesses.ts';
-import { beginOf, DigestChain, type Tally } from './digest-chain.ts';
-import { type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
+import { beginOf, DigestChain, type EntrySummary } from './digest-chain.ts';
+import { type Evidence, type EvidenceHeader, parseRecord, schemas } from './evidence.ts';
 import { type OperatorAction, OperatorActions } from './operator-actions.ts';
-import type { Saved } from './saved-state.ts';
+import type { SavedLogCheck } from './saved-state.ts';
 
 /** The inputs of a check that do not come from the server. */
 export interface Expected extends Trust {
-  readonly saved: Saved | undefined;
+  readonly saved: SavedLogCheck | undefined;
   /** The access key that made the calls, if the evidence comes from a server. */
   readonly accessKeyId?: string | undefined;
   /** Whether to continue after a restore, or after entries expired unchecked. */
@@ -41,7 +41,7 @@ export interface Expected extends Trust {
 }
 
 /** The result of a check that found nothing wrong. */
-export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['counts']> {
+export interface Verified extends Readonly<EntrySummary>, Readonly<ApprovalCheck['counts']> {
   readonly origin: string;
   readonly size: number;
   /** The size of the saved checkpoint, if the log extends it. */
@@ -68,7 +68,7 @@ export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['count
    * them without a log entry.
    */
   readonly hasNewRules: boolean;
-  readonly saved: Saved;
+  readonly saved: SavedLogCheck;
 }
 
 /**
@@ -155,7 +155,7 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
   };
 }
 
-function verifyCheckpoint(head: Head, { key: given, saved }: Expected) {
+function verifyCheckpoint(head: EvidenceHeader, { key: given, saved }: Expected) {
   const key = given ?? parseVerifierKey('log', saved?.key ?? head.LogKey);
   const checkpoint = openCheckpoint(head.Note, key);
   if (saved !== undefined && saved.account !== head.Account)
@@ -164,7 +164,7 @@ function verifyCheckpoint(head: Head, { key: given, saved }: Expected) {
 }
 
 /** Verifies that the checkpoint extends an older one, and returns the older one's size. */
-function requireExtends(head: Head, checkpoint: Checkpoint, old: Checkpoint): number {
+function requireExtends(head: EvidenceHeader, checkpoint: Checkpoint, old: Checkpoint): number {
   if (old.size > checkpoint.size)
     throw mismatch(
       `the log has ${checkpoint.size} entries, but had ${old.size} at the last check: it was shortened`,
@@ -185,7 +185,12 @@ function requireExtends(head: Head, checkpoint: Checkpoint, old: Checkpoint): nu
 /**
  * If the server has begun a new log since the saved check, as after a restore, returns a description of that.
  */
-function findRestore(head: Head, checkpoint: Checkpoint, saved: Saved, key: VerifierKey): string | undefined {
+function findRestore(
+  head: EvidenceHeader,
+  checkpoint: Checkpoint,
+  saved: SavedLogCheck,
+  key: VerifierKey,
+): string | undefined {
   const old = openCheckpoint(saved.note, key);
   if (old.origin === checkpoint.origin) return undefined;
   const began = `the server began the new log ${checkpoint.origin}, as it does after a restore`;
@@ -204,9 +209,9 @@ function findRestore(head: Head, checkpoint: Checkpoint, saved: Saved, key: Veri
  * the server still has those entries.
  */
 function explainBeginning(
-  { First, From }: Head,
+  { First, From }: EvidenceHeader,
   { missingBefore, isLinked, hasSkipped }: DigestChain,
-  journal: JournalState | undefined,
+  journal: LoggedServerState | undefined,
 ): Verified['earlier'] | 'unexplained' {
   // `First` is the index before which the server claims that entries have expired, and `From` is the index
   // before which `--new` left entries out. Earlier versions raised `First` instead of sending `From`, and
@@ -221,10 +226,10 @@ function explainBeginning(
   return journal?.expiry && missingBefore <= journal.expiry.first ? journal.expiry : 'unexplained';
 }
 
-const unexplained = ({ since }: Tally): string =>
+const unexplained = ({ since }: EntrySummary): string =>
   `Entries before ${since} are missing. The log records no retention that removed them, and no saved check covers them.`;
 
-const describeNewLogs = ({ restored, restoredTo, logAccepted }: Tally): readonly string[] => [
+const describeNewLogs = ({ restored, restoredTo, logAccepted }: EntrySummary): readonly string[] => [
   ...(restored
     ? [
         `The server was restored from a backup at ${restored}. Entries between ${restoredTo} and then may be lost.`,
@@ -235,9 +240,9 @@ const describeNewLogs = ({ restored, restoredTo, logAccepted }: Tally): readonly
 
 /** Describes the entries that expired since the last check, if there are any. */
 function findExpiry(
-  head: Head,
+  head: EvidenceHeader,
   { isLinked, hasSkipped }: DigestChain,
-  { digest }: Saved,
+  { digest }: SavedLogCheck,
 ): string | undefined {
   if (!isLinked && !hasSkipped) throw mismatch('the digests do not continue those of the last check');
   if (!hasSkipped) return undefined;

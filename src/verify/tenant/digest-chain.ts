@@ -16,11 +16,11 @@ import type { ApprovalCheck } from '../approvals/replay.ts';
 import { type AccountDigest, isDigest, parseDigest } from '../log/account-digest.ts';
 import { type Envelope, JOURNAL_GAP, leafHash, type ParsedEvent } from '../log/entry.ts';
 import { parseEntry } from '../log/whole-log.ts';
-import type { Entry, Head } from './evidence.ts';
-import type { Saved } from './saved-state.ts';
+import type { Entry, EvidenceHeader } from './evidence.ts';
+import type { SavedLogCheck } from './saved-state.ts';
 
 /** The summary of a run of entries. Times are in ISO 8601. */
-export interface Tally {
+export interface EntrySummary {
   entries: number;
   /** The entries that record a legal order. */
   orders: number;
@@ -81,7 +81,7 @@ export class DigestChain {
    * The summary of the entries. This and the other public fields can be trusted only after `end` has
    * returned, and the last digest has been proved to be in the tree.
    */
-  readonly tally: Tally = { entries: 0, orders: 0, withoutBody: 0 };
+  readonly tally: EntrySummary = { entries: 0, orders: 0, withoutBody: 0 };
   /** The periods for which the server has recorded that calls may be missing. */
   readonly gaps: { readonly from: string; readonly to: string }[] = [];
   /** Whether the entries include the call with the evidence's nonce. */
@@ -97,13 +97,18 @@ export class DigestChain {
   isLinked = false;
   /** Whether the evidence lacks entries after the saved digest. */
   hasSkipped = false;
-  readonly #head: Head;
-  readonly #saved: Saved | undefined;
+  readonly #head: EvidenceHeader;
+  readonly #saved: SavedLogCheck | undefined;
   readonly #approvals: ApprovalCheck;
   readonly #accessKeyId: string | undefined;
   #open: OpenDigest | undefined;
 
-  constructor(head: Head, saved: Saved | undefined, approvals: ApprovalCheck, accessKeyId?: string) {
+  constructor(
+    head: EvidenceHeader,
+    saved: SavedLogCheck | undefined,
+    approvals: ApprovalCheck,
+    accessKeyId?: string,
+  ) {
     this.#accessKeyId = accessKeyId;
     this.#head = head;
     this.#saved = saved;
@@ -221,4 +226,4 @@ export class DigestChain {
 }
 
 /** Returns the index at which the evidence claims to begin. */
-export const beginOf = ({ First, From = 0 }: Head): number => Math.max(First, From);
+export const beginOf = ({ First, From = 0 }: EvidenceHeader): number => Math.max(First, From);

@@ -41,7 +41,7 @@ export const schemas = {
   end: Type.Object({ Inclusion: proof }),
 };
 
-export type Head = Static<typeof schemas.head>;
+export type EvidenceHeader = Static<typeof schemas.head>;
 export type Entry = Static<typeof schemas.entry>;
 /**
  * The records in order: a `head`, then each digest (an entry with the count and the hash of a range of the

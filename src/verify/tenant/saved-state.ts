@@ -20,4 +20,4 @@ export const savedSchema = Type.Object({
   /** The state of the check of multi-party approvals. Earlier versions did not save it. */
   replay: Type.Optional(replaySchema),
 });
-export type Saved = Static<typeof savedSchema>;
+export type SavedLogCheck = Static<typeof savedSchema>;

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { Gmac } from '../../../src/base/crypto/gcm.ts';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import type { Finding } from '../../../src/server/backup/copies/contract.ts';
 import { openBackupCopies, openGoodCopies } from '../../../src/server/backup/copies/open.ts';
 import { checkFiles, findMissing } from '../../../src/server/backup/copies/walk.ts';
@@ -121,7 +121,7 @@ async function openServer(t: TestContext, place: string) {
       return restoreBackup({ backup: '', repository: files, data: restored, tables: source.allTables });
     },
     async restoredRow(table: string, id: string) {
-      using found = openUnverifiedRows(storePath(restored));
+      using found = openUnverifiedRows(databasePath(restored));
       return (await found.get(untypedTable(table), id))?.value;
     },
   };

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { findRows } from '../../../src/server/backup/copies/rows.ts';
 import { ArchiveWriter } from '../../../src/server/backup/repository/archive.ts';
 import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
@@ -85,7 +85,7 @@ async function openServer(t: TestContext, overrides: Partial<BackupSource> = {})
     },
     async restore(at?: number, table = 'note') {
       const { losses, lastComplete } = await restore(at);
-      using restored = openUnverifiedRows(storePath(join(source.data, 'restored')));
+      using restored = openUnverifiedRows(databasePath(join(source.data, 'restored')));
       const found = await restored.scan(untypedTable(table), '', { limit: 10 });
       return { ids: found.map(({ id }) => id).join(''), losses, ...(lastComplete && { lastComplete }) };
     },

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { bucketRepository } from '../../../src/server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../src/server/backup/repository/cipher.ts';
@@ -50,7 +50,7 @@ for (const place of ['folder', 'bucket'])
 
     const stored = new Map<string, { generation: string; place?: { pack: string; at: number } }>();
     {
-      using rows = openUnverifiedRows(storePath(path('data')));
+      using rows = openUnverifiedRows(databasePath(path('data')));
       for (const { id, value } of await rows.scan(objectTable, 'files/', { limit: 9 })) stored.set(id, value);
     }
     const spared = ['files/intact', 'files/parts'].map((id) => stored.get(id)?.generation ?? assert.fail());

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { nodePath, storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath, nodePath } from '../../../src/base/files/data-files.ts';
 import {
   BackupError,
   OutdatedError,
@@ -160,7 +160,7 @@ test('a copy of the data folder does not continue the repository of its original
   const { folder } = await createVolatileFolder(t);
   source.data = join(folder, 'copy');
   await mkdir(source.data);
-  for (const path of [storePath(source.data), storePath(folder), nodePath(folder)])
+  for (const path of [databasePath(source.data), databasePath(folder), nodePath(folder)])
     await writeFile(path, source.writer);
   await plant({ folder });
   await assert.rejects(open(), /This data folder is a copy/);

@@ -5,7 +5,7 @@ import { hash } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { VolumeError } from '../../../src/keys/volume-host/errors.ts';
 import { captureTable, isDifferential, manifestCopy } from '../../../src/server/backup/volumes/capture.ts';
 import { Captures, type CapturesParts } from '../../../src/server/backup/volumes/captures.ts';
@@ -221,7 +221,7 @@ test('a restore names the volumes and changes whose manifests are missing, and r
   const data = await temporaryFolder(t);
   const target = await temporaryFolder(t);
   const restore = () => restoreVolumes(repository, data, target, async () => true);
-  await (await openSqliteStore(storePath(data))).close();
+  await (await openSqliteStore(databasePath(data))).close();
   await restore();
   assert.deepEqual(await readdir(target), [], 'a server without volumes gets no files of a host');
 
@@ -233,7 +233,7 @@ test('a restore names the volumes and changes whose manifests are missing, and r
     { ...missing, id: 'backup-b', disk: B },
   ];
   await repository.copy(manifestCopy(saved), Buffer.alloc(0));
-  const store = await openSqliteStore(storePath(data));
+  const store = await openSqliteStore(databasePath(data));
   await store.commit({ put: [A, B].map((id) => rowOf(volumeTable.name, volumeOf(id), rowIdOf(id))) });
   await store.commit({ put: all.map((each) => rowOf(captureTable.name, each, each.id)) });
   await store.close();

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { DatabaseSync } from 'node:sqlite';
 import { test } from 'node:test';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
@@ -53,7 +53,7 @@ test('a damaged account stops no restore, and stays suspended after its repair u
   const { AccessKeyId = '', SecretAccessKey = '' } = AccessKey ?? {};
   const credentials = { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey };
   function shiftVersion(by: number): void {
-    using database = new DatabaseSync(storePath(site.path('data')), { timeout: 10_000 });
+    using database = new DatabaseSync(databasePath(site.path('data')), { timeout: 10_000 });
     database.exec(`UPDATE row SET version = version + ${by} WHERE tbl = 'account' AND id = '${AccountId}'`);
   }
   await site.saved();

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { factsOfKind } from '../../../src/custody/facts.ts';
-import { closeSeal } from '../../../src/server/custody/ask/seal-remediation.ts';
+import { sealRemediation } from '../../../src/server/custody/ask/seal-remediation.ts';
 import { recordNodeHost, withNodes } from '../../../src/server/custody/collect/machines/node-hosts.ts';
 import { People } from '../../../src/server/custody/collect/parties/people.ts';
 import type { NodeHost } from '../../../src/server/custody/collect/sources.ts';
@@ -140,7 +140,8 @@ test('the advice on the seal is for the weakest node', async (t) => {
     seal: { ...machine.seal, slots: ['quorum-1'], earlierSealSteps: ['Move the earlier seals.'] },
   };
   const { kms, join } = await setUp(t, own);
-  const steps = async () => closeSeal(await withNodes(own, kms.rows, 1), new People([]), []).steps.join(' ');
+  const steps = async () =>
+    sealRemediation(await withNodes(own, kms.rows, 1), new People([]), []).steps.join(' ');
   assert.match(await steps(), /^Move the earlier seals\. On several nodes/);
   await join({ host: 'kms-2', seal: machine.seal });
   assert.match(await steps(), /^lockholm seal remove file/);

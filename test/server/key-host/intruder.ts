@@ -5,7 +5,7 @@ import { createPrivateKey } from 'node:crypto';
 import { closeSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { openDomainState } from '../../../src/keys/engine/domain-state.ts';
 import { type Binding, encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { openToken } from '../../../src/keys/engine/tokens.ts';
@@ -37,7 +37,7 @@ export async function readDatabase(data: string) {
   const tokens: StoredToken[] = [];
   const add = (name: string, facts: Binding, token: string) =>
     tokens.push({ name, facts, binding: encodeBinding(facts), token: Buffer.from(token, 'base64') });
-  using rows = openUnverifiedRows(storePath(data), true);
+  using rows = openUnverifiedRows(databasePath(data), true);
   for (const key of await Array.fromAsync(scanAll(rows, keyTable, '')))
     for await (const { id, value } of scanAll(rows, materialTable, `${key.id}/`)) {
       const facts = materialBinding(key.value, id.slice(key.id.length + 1));
@@ -45,7 +45,7 @@ export async function readDatabase(data: string) {
     }
   for await (const { id, value } of scanAll(rows, s3RootTable, ''))
     add('S3 root', s3RootBinding(accountOfRoot(id), value), value.token);
-  using db = new DatabaseSync(storePath(data), { readOnly: true });
+  using db = new DatabaseSync(databasePath(data), { readOnly: true });
   const row = db
     .prepare(`SELECT tbl AS "table", id, version, content, mac FROM row WHERE tbl = 'domain'`)
     .get();

@@ -15,7 +15,7 @@ import { slowLane } from '../../../src/keys/engine/lanes/slow.ts';
 import { OpenedTokens } from '../../../src/keys/engine/opened-tokens.ts';
 import { type Binding, encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { MINUTE_MS, type UseEntry } from '../../../src/keys/engine/protocol/ipc.ts';
-import { SIGNATURE_LINES, UseRecorder, withRecord } from '../../../src/keys/engine/use-recorder.ts';
+import { MAX_SIGNATURE_ENTRIES, UseRecorder, withRecord } from '../../../src/keys/engine/use-recorder.ts';
 import { isConfined } from '../../../src/server/key-host/hosted-seal.ts';
 import { UseRecord, useRecordPath } from '../../../src/server/key-host/use-record.ts';
 import { reportUses } from '../../../src/server/key-host/use-report.ts';
@@ -223,7 +223,7 @@ test('a busy key falls back to a total, and has lines again in the next minute',
   site.clock.time += 1;
   const sign = (_: unknown, index: number) =>
     site.engine.sign({ ...signer, ...signing, message: Buffer.from(`${index}`) });
-  await Promise.all(Array.from({ length: SIGNATURE_LINES + 50 }, sign));
+  await Promise.all(Array.from({ length: MAX_SIGNATURE_ENTRIES + 50 }, sign));
   site.clock.time += MINUTE_MS;
   const digest = hash('sha256', message, 'buffer');
   await site.engine.sign({ ...signer, ...signing, type: 'DIGEST', message: digest });
@@ -234,7 +234,7 @@ test('a busy key falls back to a total, and has lines again in the next minute',
     Count: 1,
     Digest: digest.toString('hex'),
   });
-  assert.equal(Lines.length, SIGNATURE_LINES + 2);
+  assert.equal(Lines.length, MAX_SIGNATURE_ENTRIES + 2);
 });
 
 test('floods of calls and keys stay within the limits, and remove nothing of another key', async (t) => {

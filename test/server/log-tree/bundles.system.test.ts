@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { TreeEdge } from '../../../src/base/tlog/tiles.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
 import { BUNDLE_BYTES, BUNDLE_LEAVES } from '../../../src/server/log-tree/tree/bundle.ts';
@@ -176,7 +176,7 @@ test('a backup has the bundles whose entries have expired, and restores them int
 
   const data = join(source.data, 'restored');
   assert.deepEqual((await restoreBackup({ ...options, data })).losses, []);
-  const restored = await openSqliteStore(storePath(data));
+  const restored = await openSqliteStore(databasePath(data));
   const inFolder = await openTiles(restored, bundlesInFolder(data));
   await inFolder.assertIntact().finally(() => restored.close());
 

@@ -9,7 +9,7 @@ import {
   ImportKeyMaterialCommand,
 } from '@aws-sdk/client-kms';
 import { wrapMaterial } from '../../../src/base/crypto/import-wrapping.ts';
-import { erasureFailedPath, storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath, erasureFailedPath } from '../../../src/base/files/data-files.ts';
 import { createEraser } from '../../../src/server/platform/database/eraser.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startServer } from '../../support/server.ts';
@@ -39,7 +39,7 @@ test('a failed erasure is logged, and shown in the status until one succeeds', a
   const first = await importKey();
   const second = await importKey();
   {
-    using reader = new DatabaseSync(storePath(server.data), { readOnly: true, timeout: 30_000 });
+    using reader = new DatabaseSync(databasePath(server.data), { readOnly: true, timeout: 30_000 });
     reader.exec('BEGIN; SELECT count(*) FROM sqlite_schema');
     await kms.send(new DeleteImportedKeyMaterialCommand(first));
     assert.match(await status(), /ErasureFailed.*another process is reading/s);

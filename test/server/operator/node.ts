@@ -7,7 +7,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Call, Caller, CallRecord, Operation, Service } from '../../../src/base/aws/call.ts';
 import { canonicalContext } from '../../../src/base/aws/encryption-context.ts';
-import { journalPath, storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath, journalPath } from '../../../src/base/files/data-files.ts';
 import { assertDefined, parseAccountId, parseRegion, rootArn } from '../../../src/base/ids.ts';
 import { coalesceRuns } from '../../../src/base/scheduling/coalesce-runs.ts';
 import { StepBudget } from '../../../src/base/scheduling/step-budget.ts';
@@ -83,7 +83,7 @@ export async function startNode(
 ): Promise<TestNode> {
   await mkdir(data, { recursive: true, mode: 0o700 });
   const database = await openSqliteStore(
-    options.database === undefined ? storePath(data) : join(data, options.database),
+    options.database === undefined ? databasePath(data) : join(data, options.database),
   );
   const files = await openLocalStore(journalPath(data), database, options.journal?.segmentBytes);
   const journal = new TestJournal(files, { node: NODE, ...options.journal });

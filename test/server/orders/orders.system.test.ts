@@ -4,7 +4,7 @@ import { appendFileSync, mkdirSync, readdirSync, readFileSync, statSync, writeFi
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
-import { orderArchivePath, storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath, orderArchivePath } from '../../../src/base/files/data-files.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { MIB } from '../../../src/base/lru-cache.ts';
 import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
@@ -273,7 +273,7 @@ test('a kill during production leaves no plaintext, and the order completes with
 
 test('a list that was changed in the database is not produced, and the order can then be rejected', async () => {
   const order = await open(['s3://versions']);
-  using database = new DatabaseSync(storePath(data), { timeout: 10_000 });
+  using database = new DatabaseSync(databasePath(data), { timeout: 10_000 });
   database.prepare('DELETE FROM row WHERE id = ?').run(`${order.OrderId}/000001`);
   await assert.rejects(produce(order), /not the one that was approved/);
   await callUnchecked(data, 'RejectOrder', { ...order, Reason: 'the list is damaged' });

@@ -15,8 +15,8 @@ import { pointName } from '../../../src/server/backup/repository/repository.ts';
 import { readPendingRestore } from '../../../src/server/backup/restore/pending-restore.ts';
 import { syncTree } from '../../../src/server/backup/restore/target-files.ts';
 import {
+  acceptRolledBackData,
   isHeld,
-  keepHeldData,
   refuseInRecoveryMode,
   storeRecoveryMode,
 } from '../../../src/server/backup/stored-recovery-mode.ts';
@@ -180,7 +180,7 @@ test('recovery mode survives a power cut, and keeps the time of the state that w
   const { folder, cutPower } = await createVolatileFolder(t);
   for (const time of [1000, 2000]) storeRecoveryMode(folder, time);
   assert.ok(isHeld(cutPower()));
-  await keepHeldData(folder);
+  await acceptRolledBackData(folder);
   assert.equal((await readPendingRestore(folder))?.time, 1000);
 });
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { nodePath, replacedPath, storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath, nodePath, replacedPath } from '../../../src/base/files/data-files.ts';
 import { nodeBackup } from '../../../src/server/api-process/backup-deployments.ts';
 import { refuseCopiedFolder } from '../../../src/server/backup/copied-folder.ts';
 import { BackupError, OutdatedError, ReplacedError } from '../../../src/server/backup/errors.ts';
@@ -78,7 +78,7 @@ test('a copy beside its original is refused, unlike a folder that was moved, lin
   await writer.copied();
   const copy = { ...source, writer: 'node-a', data: file('../copy') };
   await mkdir(copy.data);
-  for (const { data } of [source, copy]) await writeFile(storePath(data), '');
+  for (const { data } of [source, copy]) await writeFile(databasePath(data), '');
   await writeFile(nodePath(source.data), 'node-a\n');
   await assert.rejects(refuseCopiedFolder(point, copy), { code: 'behind' });
 
@@ -86,7 +86,7 @@ test('a copy beside its original is refused, unlike a folder that was moved, lin
   await refuseCopiedFolder(point, { ...copy, writer: 'node-b' });
   await symlink(source.data, file('../link'));
   await refuseCopiedFolder(point, { ...copy, data: file('../link') });
-  await rm(storePath(source.data));
+  await rm(databasePath(source.data));
   await refuseCopiedFolder(point, copy);
 });
 

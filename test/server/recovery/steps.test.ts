@@ -12,7 +12,7 @@ import { test } from 'node:test';
 import { recoveryChoicePath } from '../../../src/base/files/data-files.ts';
 import { registerRecover } from '../../../src/cli/commands/recover/index.ts';
 import { placeOperatorSocket } from '../../../src/server/operator/socket.ts';
-import { HELD } from '../../../src/server/recovery/recovery-mode.ts';
+import { RECOVERY_MODE_ERROR } from '../../../src/server/recovery/recovery-mode.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 
 const hold = { reason: 'It is behind.', isNode: true, forward: { repository: 'repo', point: 'ff' } };
@@ -34,7 +34,7 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
     const name = url.split('/').at(-1) ?? '';
     if (!(name in answers)) changes.push(name);
     if (state === 'held' && !existsSync(recoveryChoicePath(data)))
-      response.writeHead(503).end(JSON.stringify({ code: HELD, message: 'held', hold }));
+      response.writeHead(503).end(JSON.stringify({ code: RECOVERY_MODE_ERROR, message: 'held', hold }));
     else response.end(JSON.stringify(answers[name] ?? { SuspendedAccounts: [], UnsecuredAccounts: [] }));
   });
   closing.defer(() => server.close().closeAllConnections());

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { renameSync } from 'node:fs';
 import { after, test } from 'node:test';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { scanAll } from '../../../src/server/platform/database/scan-all.ts';
 import { openUnverifiedRows } from '../../../src/server/platform/database/sqlite/inspect.ts';
 import type { Table } from '../../../src/server/platform/database/table.ts';
@@ -33,7 +33,7 @@ async function run(...args: readonly string[]): Promise<string> {
 }
 
 async function stored<Row extends object>(table: Table<Row>, prefix = ''): Promise<Row[]> {
-  using rows = openUnverifiedRows(storePath(data), true);
+  using rows = openUnverifiedRows(databasePath(data), true);
   return await Array.fromAsync(scanAll(rows, table, prefix), ({ value }) => value);
 }
 

@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { newDomainState, sealDomainState } from '../../../src/keys/engine/domain-state.ts';
 import { createSeal } from '../../../src/keys/seal/create.ts';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
@@ -81,18 +81,18 @@ test('a seal in a data folder belongs to that folder, without a note', () => {
   recordSealUser(path, data);
   assert.equal(existsSync(usersNotePath(path)), false);
   requireUnusedSeal(path, '/new');
-  writeFileSync(storePath(data), '');
+  writeFileSync(databasePath(data), '');
   assert.throws(() => requireUnusedSeal(path, '/new'), /belongs to a server/);
 });
 
 test('the seal of another data folder is not adopted, and is rotated only once that data is gone', async () => {
   const other = join(data, 'other');
   mkdirSync(other);
-  writeFileSync(storePath(other), '');
+  writeFileSync(databasePath(other), '');
   recordSealUser(path, other);
   assert.throws(() => requireUnusedSeal(path, data), /belongs to a server.*or remove .*used-by/);
   await assert.rejects(rotate(), /other uses the same seal/);
-  rmSync(storePath(other));
+  rmSync(databasePath(other));
   assert.equal((await rotate()).Generation, 2);
 });
 

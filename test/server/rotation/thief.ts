@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { canonicalContext, type EncryptionContext } from '../../../src/base/aws/encryption-context.ts';
 import { gcmOpen } from '../../../src/base/crypto/gcm.ts';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { sessionSecret } from '../../../src/keys/engine/algorithms/access-key/session.ts';
 import { unwrapDataKey } from '../../../src/keys/engine/algorithms/s3-root/data-key.ts';
 import { openMessage } from '../../../src/keys/engine/algorithms/symmetric/message.ts';
@@ -71,7 +71,7 @@ function attempt<T>(decrypt: () => T | undefined): readonly T[] {
 }
 
 async function rowsOf<Value extends object>(data: string, table: Table<Value>) {
-  using rows = openUnverifiedRows(storePath(data), true);
+  using rows = openUnverifiedRows(databasePath(data), true);
   return await Array.fromAsync(scanAll(rows, table, ''));
 }
 
@@ -90,7 +90,7 @@ export class Thief {
 
   /** `data` is a folder into which the backup was restored. */
   static async steal(seal: string, data: string): Promise<Thief> {
-    using db = new DatabaseSync(storePath(data));
+    using db = new DatabaseSync(databasePath(data));
     const row = db
       .prepare(`SELECT tbl AS "table", id, version, content, mac FROM row WHERE tbl = 'domain'`)
       .get();

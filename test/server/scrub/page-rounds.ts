@@ -14,7 +14,7 @@
 import assert from 'node:assert/strict';
 import { cpSync, lstatSync, rmSync, writeFileSync } from 'node:fs';
 import { messageOf } from '../../../src/base/errors.ts';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { quoteForShell } from '../../../src/base/text/printable.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { registerScrub } from '../../../src/cli/commands/admin/scrub.ts';
@@ -61,7 +61,7 @@ export class PageRounds implements AsyncDisposable {
   private constructor(site: Site, estate: Estate) {
     this.site = site;
     this.#estate = estate;
-    this.#copyLayout = readLayout(storePath(site.path('data')));
+    this.#copyLayout = readLayout(databasePath(site.path('data')));
     this.#expected = new Set(tenantRows(site.path('data')));
     for (const name of FOLDERS) copyFolder(site.path(name), site.path(`intact-${name}`));
   }
@@ -96,7 +96,7 @@ export class PageRounds implements AsyncDisposable {
     for (const name of FOLDERS) copyFolder(site.path(`intact-${name}`), site.path(name));
     const layout = this.#copyLayout();
     this.damage = fault(layout, random);
-    writeFileSync(storePath(data), layout.file);
+    writeFileSync(databasePath(data), layout.file);
     this.#lateRows = [];
 
     const refusal = await site.use('data', undefined, TAMPERED).then(ignore, messageOf);

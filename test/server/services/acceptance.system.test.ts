@@ -12,7 +12,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { after, before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { domainKeyOf } from '../../../src/keys/engine/protocol/token-header.ts';
 import { indexesOf } from '../../../src/server/log-tree/rebuild-indexes.ts';
@@ -102,7 +102,7 @@ const denyIf = (key: string) =>
 
 async function storedRows(table: string, data = server.data) {
   const inFile = () => {
-    using db = new DatabaseSync(storePath(data), { readOnly: true, timeout: 30_000 });
+    using db = new DatabaseSync(databasePath(data), { readOnly: true, timeout: 30_000 });
     return db.prepare('SELECT id, CAST(content AS TEXT) AS json FROM row WHERE tbl = ?').all(table);
   };
   const query = "SELECT id, convert_from(content, 'UTF8') AS json FROM lockholm.stored_row WHERE tbl = $1";

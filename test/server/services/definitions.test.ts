@@ -10,7 +10,7 @@ import { allTables, tables } from '../../../src/server/operator/subsystems.ts';
 import type { Rows } from '../../../src/server/platform/database/rows-contract.ts';
 import { newestSchema, OLDEST_SCHEMA } from '../../../src/server/platform/database/sqlite/migrate.ts';
 import { buildService } from '../../../src/server/platform/service/build.ts';
-import type { OperationRow, ServiceCall } from '../../../src/server/platform/service/operation.ts';
+import type { OperationDeclaration, ServiceCall } from '../../../src/server/platform/service/operation.ts';
 import { created, existing } from '../../../src/server/platform/service/resolvers.ts';
 import type { RewrapCursor } from '../../../src/server/rotation/domain-keys/rewrap.ts';
 import { rewrapPage } from '../../../src/server/rotation/domain-keys/rewrap.ts';
@@ -25,9 +25,9 @@ import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../../support/kms.ts';
 import { localEngine } from '../../support/local-engine.ts';
 import { temporaryRows, temporaryStore } from '../platform/database/temporary.ts';
 
-const build = (row: Partial<OperationRow<null>>) => {
+const build = (row: Partial<OperationDeclaration<null>>) => {
   const bind = () => ({ resolve: () => ({ resolved: null, targets: [] }), run: () => 'done' });
-  const operations: OperationRow<null>[] = [
+  const operations: OperationDeclaration<null>[] = [
     { name: 'Encrypt', readOnly: true, accepts: 'all', audit: [], bind, ...row },
   ];
   return buildService({ ...kmsService, operations }, null).operations.get('Encrypt');
@@ -93,7 +93,7 @@ test('an operation cannot accept tags in a member that policies do not see', () 
     having('Items', { type: 'list', member: having('Tags') }),
   ]) {
     const model = { ...kmsService.model, operations: { Put: { name: 'Put', input, output: null } } };
-    const row: OperationRow<null> = {
+    const row: OperationDeclaration<null> = {
       name: 'Put',
       readOnly: false,
       accepts: 'all',

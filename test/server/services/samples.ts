@@ -2,7 +2,7 @@
 
 import type { Shape } from '../../../src/base/aws/shape.ts';
 import type { ServiceDefinition } from '../../../src/server/platform/service/definition.ts';
-import type { OperationRow } from '../../../src/server/platform/service/operation.ts';
+import type { OperationDeclaration } from '../../../src/server/platform/service/operation.ts';
 import { parseResourceArn } from '../../../src/server/platform/service/resource.ts';
 import type { AnyCall } from '../../support/any-service.ts';
 import { succeeded } from '../../support/any-service.ts';
@@ -93,7 +93,7 @@ async function derivedSamples(
   call: AnyCall,
 ): Promise<Sample[]> {
   const key = JSON.parse(succeeded(await call('kms:CreateKey'))).KeyMetadata.Arn;
-  const apiOf = ({ name, accepts }: OperationRow<unknown>, resource: string, arn = resource) => {
+  const apiOf = ({ name, accepts }: OperationDeclaration<unknown>, resource: string, arn = resource) => {
     const { members = {}, required = [] } = model.operations[name]?.input ?? {};
     const value = (member: string, shape: Shape): unknown => {
       if (accepts !== 'all' && !accepts.includes(member)) return undefined;

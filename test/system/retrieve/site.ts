@@ -4,7 +4,7 @@ import { after } from 'node:test';
 import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
 import { type PutObjectCommandInput, S3 } from '@aws-sdk/client-s3';
-import { storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { openUnverifiedRows } from '../../../src/server/platform/database/sqlite/inspect.ts';
@@ -133,6 +133,6 @@ export async function historyOf(Bucket: string) {
 }
 
 export async function rowOf(id: string) {
-  using rows = openUnverifiedRows(storePath(data), true);
+  using rows = openUnverifiedRows(databasePath(data), true);
   return (await rows.get(objectTable, id))?.value;
 }

@@ -3,7 +3,7 @@
 import { cpSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { journalPath, storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath, journalPath } from '../../../src/base/files/data-files.ts';
 import { ignoreMissing } from '../../../src/base/files/missing-files.ts';
 
 const TRIES = 50;
@@ -29,7 +29,7 @@ export async function copyFolder(data: string, to: string): Promise<void> {
 
 function written(data: string): string {
   const journal = readdirSync(journalPath(data)).map((name) => join(journalPath(data), name));
-  const files = [storePath(data), `${storePath(data)}-wal`, ...journal];
+  const files = [databasePath(data), `${databasePath(data)}-wal`, ...journal];
   return JSON.stringify(
     files.map((path) => {
       const file = lstatSync(path, { throwIfNoEntry: false, bigint: true });

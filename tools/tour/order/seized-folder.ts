@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { canonicalContext } from '../../../src/base/aws/encryption-context.ts';
-import { objectsPath, storePath } from '../../../src/base/files/data-files.ts';
+import { databasePath, objectsPath } from '../../../src/base/files/data-files.ts';
 import { unwrapDataKey } from '../../../src/keys/engine/algorithms/s3-root/data-key.ts';
 import { openMessage } from '../../../src/keys/engine/algorithms/symmetric/message.ts';
 import { type DomainState, openDomainState } from '../../../src/keys/engine/domain-state.ts';
@@ -66,7 +66,7 @@ export class SeizedFolder {
 
   private constructor(path: string) {
     this.path = path;
-    const db = new DatabaseSync(storePath(path));
+    const db = new DatabaseSync(databasePath(path));
     try {
       const reads = new Reads(db);
       for (const table of TABLES)

@@ -6,7 +6,7 @@ import Multiselect from '@cloudscape-design/components/multiselect';
 import RadioGroup from '@cloudscape-design/components/radio-group';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useMemo } from 'react';
-import { type KeySpecRow, keySpecs } from '../../../../src/base/aws/key-specs.ts';
+import { type KeySpecProperties, keySpecs } from '../../../../src/base/aws/key-specs.ts';
 import { useIamList } from '../../access/iam-list.ts';
 import type { KeySpec, KeyUsageType, OriginType } from '../../api/kms.ts';
 import { type DraftProps, Fields, MANY_CHOICES, SelectField, TextField } from '../../components/fields.tsx';
@@ -40,7 +40,7 @@ const originChoices = [
 ] as const;
 
 /** Returns the properties of a key spec. */
-const rowOf = (spec: KeySpec): KeySpecRow => keySpecs[spec];
+const rowOf = (spec: KeySpec): KeySpecProperties => keySpecs[spec];
 const specsFor = (usage: KeyUsageType) =>
   (Object.keys(keySpecs) as KeySpec[]).filter(
     (spec) => rowOf(spec).supported && usage in rowOf(spec).algorithms,

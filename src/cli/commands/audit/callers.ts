@@ -17,7 +17,7 @@ type EventCaller = Pick<EventSummary, 'PersonSubject'>;
  * Whether `who` is the name of a single sign-on user, rather than something that `parsePerson` recognizes: an
  * account, an IAM user or a role.
  */
-export const isPersonName = (who: string): boolean => parsePerson(who) === undefined;
+export const isSsoUserName = (who: string): boolean => parsePerson(who) === undefined;
 
 /**
  * Returns a predicate for the events of `who` in the audit log of the data folder. Callers choose their
@@ -53,8 +53,8 @@ async function findPeople(data: string, name: string): Promise<ReadonlySet<strin
  * Returns a function to call with each event that matched `who`. It warns if the events belong to different
  * people, that is, to different OpenID Connect subjects.
  */
-export function watchSubjects(who: string | undefined): (event: EventCaller) => void {
-  if (who === undefined || !isPersonName(who)) return () => {};
+export function warnIfSeveralPeople(who: string | undefined): (event: EventCaller) => void {
+  if (who === undefined || !isSsoUserName(who)) return () => {};
   const subjects = new Set<string>();
   return ({ PersonSubject }) => {
     if (PersonSubject === undefined || subjects.has(PersonSubject)) return;

@@ -13,7 +13,7 @@ import { type Body, type Envelope, parseBody, parseEnvelope, parseEvent } from '
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { callerMatcher } from './callers.ts';
 import { readJournal } from './journal.ts';
-import { type NamedKeys, namedKeys } from './named-keys.ts';
+import { createResourceMatcher, type ResourceMatcher } from './named-keys.ts';
 
 export interface FilterOptions {
   readonly account?: string;
@@ -47,7 +47,7 @@ const AGO = /^([0-9]{1,9})([smhd])$/;
 export async function makeFilter(data: string, options: FilterOptions, now: number): Promise<Filter> {
   const { account, key, event, operatorCredential, who } = options;
   const { since, until } = timesOf(options, now);
-  const keys = key === undefined ? undefined : await namedKeys(data, key);
+  const keys = key === undefined ? undefined : await createResourceMatcher(data, key);
   const isOfCaller = who === undefined ? undefined : await callerMatcher(data, who);
   const matches = (entry: JournalEntry): boolean => {
     const envelope = parseEnvelope(entry);
@@ -92,7 +92,7 @@ const accountsOf = (envelope: Envelope, body: Body | undefined): readonly string
 async function requireKnown(
   data: string,
   { account, key, event }: FilterOptions,
-  keys: NamedKeys | undefined,
+  keys: ResourceMatcher | undefined,
 ): Promise<void> {
   const accounts = new Set<string>();
   const events = new Set<string>();

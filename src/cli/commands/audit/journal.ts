@@ -52,7 +52,9 @@ async function openJournal(data: string): Promise<JournalSource> {
   const folder = journalPath(data);
   // Ignore errors here, because `JournalFiles.open` reports an unreadable folder.
   const restored = await findRestoredLog(folder).catch(() => undefined);
-  return restored ? inRestored(folder, restored.first) : inBlocks(await JournalFiles.open(folder));
+  return restored
+    ? fromRestoredLog(folder, restored.first)
+    : fromJournalFiles(await JournalFiles.open(folder));
 }
 
 const throughNode = (ask: AskNode): JournalSource => ({
@@ -63,7 +65,7 @@ const throughNode = (ask: AskNode): JournalSource => ({
 });
 
 /** Reads the journal's files, which store the entries in compressed blocks. */
-const inBlocks = (files: JournalFiles): JournalSource => ({
+const fromJournalFiles = (files: JournalFiles): JournalSource => ({
   extent: async () => files.head,
   read: (options) => files.read(options),
   async *range(from, to) {
@@ -79,7 +81,7 @@ const inBlocks = (files: JournalFiles): JournalSource => ({
  * Reads the log of a restored folder on which no server has started yet. The log's size is unknown, so
  * `extent` reports one entry, and `range` reads to the end.
  */
-const inRestored = (folder: string, first: number): JournalSource => ({
+const fromRestoredLog = (folder: string, first: number): JournalSource => ({
   extent: async () => ({ first, size: first + 1 }),
   read({ from, follow }) {
     if (follow) throw new Failure(`${folder} can be followed once the server has started and converted it.`);

@@ -19,7 +19,7 @@ import { callOperatorIfRunning } from '../../client/operator-client.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { readJournal } from './journal.ts';
 
-export interface NamedKeys {
+export interface ResourceMatcher {
   /** `arns` are the event's resources and the keys that it used. */
   matches(entry: JournalEntry, arns: readonly string[]): boolean;
 }
@@ -28,7 +28,7 @@ export interface NamedKeys {
  * Returns a matcher for a key, alias, bucket or object. Rejects with a Failure if the alias is in neither the
  * server nor the audit log, or if a plain name is both an alias and a bucket.
  */
-export async function namedKeys(data: string, given: string): Promise<NamedKeys> {
+export async function createResourceMatcher(data: string, given: string): Promise<ResourceMatcher> {
   const name = loggedSubject(given);
   if (name.startsWith('s3://')) return anyArn((arn) => isStoredAt(arn, name.slice('s3://'.length)));
   const start = abbreviatedKeyId(name) ?? parseKeyId(name);
@@ -67,7 +67,7 @@ export function loggedSubject(given: string): string {
 }
 
 const KMS = 'arn:aws:kms:';
-const anyArn = (isWanted: (arn: string) => boolean): NamedKeys => ({
+const anyArn = (isWanted: (arn: string) => boolean): ResourceMatcher => ({
   matches: (_, arns) => arns.some(isWanted),
 });
 
@@ -88,7 +88,7 @@ const OPEN = Number.POSITIVE_INFINITY;
 const CHANGES = ['CreateAlias', 'UpdateAlias', 'DeleteAlias'];
 
 /** Tracks which keys an alias has pointed to, and matches the events of those keys. */
-class AliasHistory implements NamedKeys {
+class AliasHistory implements ResourceMatcher {
   readonly #name: string;
   readonly #spans: Span[] = [];
   readonly #currentKeys = new Set<string>();

@@ -3,7 +3,7 @@
  * database in the data folder, or through the running node if the database is PostgreSQL.
  */
 import { existsSync } from 'node:fs';
-import { storePath } from '../../../base/files/data-files.ts';
+import { databasePath } from '../../../base/files/data-files.ts';
 import { readTile } from '../../../server/log-tree/tree/bundle.ts';
 import { bundlesInFolder } from '../../../server/log-tree/tree/bundle-store.ts';
 import { TREE_ROW, type TreeRecord, tileId, treeTable } from '../../../server/platform/audit/tree-rows.ts';
@@ -34,17 +34,17 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
       record,
       rules: Rules,
       ...journal,
-      readTile: tilesOfNode(data, record?.prefix),
+      readTile: tileReaderThroughNode(data, record?.prefix),
       [Symbol.dispose]() {},
     };
   }
-  if (!existsSync(storePath(data)))
+  if (!existsSync(databasePath(data)))
     throw new Failure(
       `${data} has neither a database nor a running node. Name the server's data folder with --data.`,
     );
   await refuseOldFolder(data);
   const { openUnverifiedRows } = await import('../../../server/platform/database/sqlite/inspect.ts');
-  const rows = openUnverifiedRows(storePath(data), true);
+  const rows = openUnverifiedRows(databasePath(data), true);
   const record = (await rows.get(treeTable, TREE_ROW))?.value;
   return {
     record,
@@ -60,7 +60,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
  * Returns a function that reads the Merkle tree's tiles (blocks of hashes) from the running node. It fetches
  * a page of tiles at a time, because each call adds an entry to the audit log.
  */
-function tilesOfNode(data: string, Prefix = ''): StoredLog['readTile'] {
+function tileReaderThroughNode(data: string, Prefix = ''): StoredLog['readTile'] {
   const pages = new Map<number, Readonly<Record<string, string>>>();
   return async (Level, Index) => {
     const id = tileId(Prefix, Level, Index);

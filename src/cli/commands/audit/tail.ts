@@ -18,7 +18,7 @@ import { isTenant } from '../../client/custody-connection.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
-import { watchSubjects } from './callers.ts';
+import { warnIfSeveralPeople } from './callers.ts';
 import { readFromCursor } from './cursor.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
 import { lastEntries, readJournal } from './journal.ts';
@@ -86,7 +86,7 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
   const { data } = options;
   const show = (entry: JournalEntry) =>
     options.json ? printableJson(toCloudTrail(entry)) : eventLine(summarize(parseEvent(entry)));
-  const watch = watchSubjects(options.who);
+  const watch = warnIfSeveralPeople(options.who);
   let printed = 0;
   const print = async (entry: JournalEntry): Promise<void> => {
     printed += 1;
@@ -131,7 +131,7 @@ async function tailAsTenant(
   if (options.cursor !== undefined)
     throw new Failure('--cursor needs the data folder. With a profile, use --since or --follow.', EXIT_USAGE);
   const log = await TenantLog.open(options);
-  const watch = watchSubjects(options.who);
+  const watch = warnIfSeveralPeople(options.who);
   const print = (event: LogEvent) => {
     watch(event);
     return writeLine(out, options.json ? printableJson(JSON.parse(event.Record)) : eventLine(event));

@@ -10,7 +10,7 @@ import { abbreviatedKeyId } from '../../../server/custody/subjects/subject-name.
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { loadProfile, type ProfileOptions } from '../../client/api-profile.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { isPersonName } from './callers.ts';
+import { isSsoUserName } from './callers.ts';
 import { type FilterOptions, timesOf } from './filter.ts';
 import { loggedSubject } from './named-keys.ts';
 
@@ -50,7 +50,7 @@ export class TenantLog {
         ...(event !== undefined && { Name: event }),
         ...(key !== undefined && { Resource: await resourceOf(client, key) }),
         ...(operatorCredential !== undefined && { OperatorCredential: operatorCredential }),
-        ...(who !== undefined && isPersonName(who) && { Person: who }),
+        ...(who !== undefined && isSsoUserName(who) && { Person: who }),
       },
       ...(since !== undefined && { StartTime: since }),
       ...(until !== undefined && { EndTime: until }),

@@ -16,7 +16,7 @@ import { entriesOfPerson } from '../../client/person-filter.ts';
 import { addServerOptions } from '../../program/program.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printTable } from '../../terminal/output.ts';
-import { isPersonName, watchSubjects } from './callers.ts';
+import { isSsoUserName, warnIfSeveralPeople } from './callers.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
 import { readJournal } from './journal.ts';
 import { originLabel } from './line.ts';
@@ -112,9 +112,9 @@ export async function usersOf(options: WhoOptions): Promise<readonly User[]> {
  * account.
  */
 async function selectUsers({ who, ...options }: WhoOptions): Promise<readonly User[]> {
-  if (who !== undefined && isPersonName(who)) {
+  if (who !== undefined && isSsoUserName(who)) {
     const ofPerson = await countUsers({ ...options, who });
-    ofPerson.forEach(watchSubjects(who));
+    ofPerson.forEach(warnIfSeveralPeople(who));
     if (ofPerson.length > 0 || who.includes('@')) return ofPerson;
   }
   return entriesOfPerson(options.data, who, await countUsers(options));

@@ -43,8 +43,13 @@ const ON_FIRST_NODE = skipped(
  * That is assumed of every method except a quorum of people, unless the operator has declared it with
  * `--off-disk`.
  */
-const opensAlone = ({ Kind, OffDisk }: { readonly Kind: string; readonly OffDisk: boolean }): boolean =>
-  Kind !== 'quorum' && !OffDisk;
+const unsealsFromDiskAlone = ({
+  Kind,
+  OffDisk,
+}: {
+  readonly Kind: string;
+  readonly OffDisk: boolean;
+}): boolean => Kind !== 'quorum' && !OffDisk;
 
 /** Checks that no seal that unseals without people is on the same disk as the data or the backup. */
 const seal: Check = ({ seals, settings, command, set }) => {
@@ -53,7 +58,9 @@ const seal: Check = ({ seals, settings, command, set }) => {
     { Path: state.Path, Slots: openingSlots({ ...state, Retired: [], Copies: [] }) },
     ...otherSeals(state),
   ]);
-  const paths = new Set(files.filter(({ Slots }) => Slots.some(opensAlone)).map(({ Path }) => Path));
+  const paths = new Set(
+    files.filter(({ Slots }) => Slots.some(unsealsFromDiskAlone)).map(({ Path }) => Path),
+  );
   const findings = [...paths].map((path) => {
     const folder = findDataBeside(path, settings);
     const isPresent = seals.some(({ Path }) => Path === path);

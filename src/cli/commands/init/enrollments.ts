@@ -22,7 +22,7 @@ export interface Codes {
 }
 
 /** The enrollment of one host: its code, and the file for the pre-shared key that the code fetches. */
-export interface Admission {
+export interface HostEnrollment {
   readonly code: MachineCode;
   readonly keyFile: string;
   /** The host's previous entry in the setting `machines`, if there was one. */
@@ -43,9 +43,9 @@ export async function givenCodes(text: string | undefined, keyFile: string | und
  * Returns the entries of the setting `machines` with the new hosts added, and the enrollment of each new
  * host. It does not use up the one-time codes.
  */
-export function planAdmissions({ codes, keyFile }: Codes, layout: Layout, known: readonly HostEntry[] = []) {
+export function planEnrollments({ codes, keyFile }: Codes, layout: Layout, known: readonly HostEntry[] = []) {
   let entries = known;
-  const admissions = codes.map((code): Admission => {
+  const admissions = codes.map((code): HostEnrollment => {
     const next = withMachine(entries, entryFor(code, layout), keyFile === undefined ? {} : { key: keyFile });
     entries = next.entries;
     return { code, keyFile: next.entry.key, replaced: next.earlier };
@@ -54,18 +54,18 @@ export function planAdmissions({ codes, keyFile }: Codes, layout: Layout, known:
 }
 
 /** Whether one of the codes enrolls a key host. */
-export const admitsKeyHost = (admissions: readonly Admission[]): boolean =>
+export const enrollsKeyHost = (admissions: readonly HostEnrollment[]): boolean =>
   admissions.some(({ code }) => code.kind === 'key-host');
 
 /** Returns the steps that fetch the pre-shared keys, which uses up the codes. */
-export const admissionSteps = (admissions: readonly Admission[]): readonly Step[] =>
+export const enrollmentSteps = (admissions: readonly HostEnrollment[]): readonly Step[] =>
   admissions.map(({ code, keyFile, replaced }) => ['key', keyFile, () => fetchKey(code, keyFile, replaced)]);
 
 /**
  * Makes the service's user the owner of the pre-shared keys, whether they were fetched here or copied from
  * another node.
  */
-export async function adoptKeys(site: Site, admissions: readonly Admission[]): Promise<void> {
+export async function adoptKeys(site: Site, admissions: readonly HostEnrollment[]): Promise<void> {
   const copied = hostsIn(site.settings).filter(({ key }) =>
     isWithin(key, join(site.layout.folder, 'machines')),
   );

@@ -54,13 +54,13 @@ import { addShareOption, givenShares } from '../backup/bucket.ts';
 import { parseInstant } from '../backup/restore.ts';
 import { addSignIn, addsSignIn } from './add-sign-in.ts';
 import {
-  type Admission,
-  admissionSteps,
-  admitsKeyHost,
   adoptKeys,
   type Codes,
+  enrollmentSteps,
+  enrollsKeyHost,
   givenCodes,
-  planAdmissions,
+  type HostEnrollment,
+  planEnrollments,
 } from './enrollments.ts';
 import { checkIssuer } from './issuer-check.ts';
 import { lifeCycles } from './kinds.ts';
@@ -192,19 +192,19 @@ function refuseArguments([first]: readonly string[]): void {
  * Returns the steps that enroll the hosts. The last step checks a newly enrolled key host, which cannot be
  * reached until its one-time code has been exchanged for the pre-shared key.
  */
-function keySteps(site: Site, admissions: readonly Admission[]): readonly Step[] {
+function keySteps(site: Site, admissions: readonly HostEnrollment[]): readonly Step[] {
   const finish = async (): Promise<void> => {
     await adoptKeys(site, admissions);
-    if (admitsKeyHost(admissions)) await checkKeyHost(site);
+    if (enrollsKeyHost(admissions)) await checkKeyHost(site);
   };
   const hosts = hostsIn(site.settings).map(({ address }) => address);
-  return hosts.length === 0 ? [] : [...admissionSteps(admissions), ['machines', hosts.join(', '), finish]];
+  return hosts.length === 0 ? [] : [...enrollmentSteps(admissions), ['machines', hosts.join(', '), finish]];
 }
 
 async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Promise<void> {
   const layout = layoutFor(flags.folder);
   const { settings, unit } = layout;
-  const { entries, admissions } = planAdmissions(codes, layout);
+  const { entries, admissions } = planEnrollments(codes, layout);
   if (entries.length > 0 && 'machines' in flags) throw refusal('Give --machine or --machines, but not both.');
   const given = entries.length === 0 ? flags : { ...flags, machines: JSON.stringify(entries) };
   const kind = kindOfFile(settings);
@@ -235,7 +235,7 @@ async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Pr
   const ca = await checkIssuer(draft.settings, terminal);
   const final = ca === undefined ? detected : { ...detected, 'sign-in-ca': ca };
   const plan = planServer(final);
-  if (!admitsKeyHost(admissions)) await checkKeyHost(plan);
+  if (!enrollsKeyHost(admissions)) await checkKeyHost(plan);
   if (plan.signIn !== undefined) showAdministrators(plan.signIn);
   await runSteps(serverSteps(plan, keySteps(plan, admissions)), isDryRun);
   if (isDryRun) print(`\n${planServer(hideProxyCredentials(final)).settingsText.trimEnd()}`);
@@ -279,14 +279,14 @@ async function addNode({ folder, ...others }: Answers, codes: Codes, isDryRun: b
   const site = { layout, settings: writtenSettings(layout) };
   if (site.settings.store === null) throw misuse(`needs a database, but ${layout.settings} has no store`);
   const known = hostsIn(site.settings);
-  const { entries, admissions } = planAdmissions(codes, layout, known);
+  const { entries, admissions } = planEnrollments(codes, layout, known);
   if (!isDeepStrictEqual(entries, known))
     throw misuse(`enrolls only the machines that ${layout.settings} names`);
   const secret = site.settings.keyHost === null ? 'first node’s seal' : 'key host’s pre-shared key';
-  if (!existsSync(sealOrKey(site.settings)) && !admitsKeyHost(admissions))
+  if (!existsSync(sealOrKey(site.settings)) && !enrollsKeyHost(admissions))
     throw misuse(`needs a copy of the ${secret} in ${sealOrKey(site.settings)}`);
   checkSite(site);
-  if (!admitsKeyHost(admissions)) await checkKeyHost(site);
+  if (!enrollsKeyHost(admissions)) await checkKeyHost(site);
   if (!existsSync(layout.unit)) await requireFreePorts(site);
   await runSteps(nodeSteps(site, keySteps(site, admissions)), isDryRun);
   if (!isDryRun) print(`\nNext:\n  ${startCommand(layout)}`);

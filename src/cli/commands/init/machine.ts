@@ -26,7 +26,7 @@ import {
   refusal,
 } from '../../setup/machine-plan.ts';
 import {
-  checkPlaces,
+  checkFolderLayout,
   checkSite,
   requireFreePorts,
   requireSameAnswers,
@@ -139,7 +139,7 @@ function checkMachine(plan: HostPlan, isRestore: boolean): void {
       );
     requireUnused(plan, isAdopted);
   }
-  checkPlaces(plan);
+  checkFolderLayout(plan);
   checkSite(plan);
 }
 

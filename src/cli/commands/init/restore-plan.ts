@@ -6,7 +6,7 @@
  */
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { storePath } from '../../../base/files/data-files.ts';
+import { databasePath } from '../../../base/files/data-files.ts';
 import { isMountPoint } from '../../../base/files/disks.ts';
 import { IDENTITY_FILE } from '../../../server/backup/repository/identity.ts';
 import { isOffSiteRun, openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
@@ -19,7 +19,7 @@ import { hostsIn } from '../../../server/settings/machine-entries.ts';
 import { loadSettings, type Settings } from '../../../server/settings/settings.ts';
 import { layoutFor } from '../../installation/layout.ts';
 import { asUsageError } from '../../installation/settings-file.ts';
-import { chooseSnapshotFolder, findChosenSnapshotFolder } from '../../setup/on-demand-backups.ts';
+import { chooseOnDemandBackupFolder, findChosenOnDemandBackupFolder } from '../../setup/on-demand-backups.ts';
 import type { Site } from '../../setup/plan.ts';
 import { checkSite, requireFreePorts } from '../../setup/preflight.ts';
 import { requirePrivateFile, withEnvironmentProxies } from '../../setup/proxy.ts';
@@ -33,7 +33,7 @@ import {
 } from '../../setup/recovery-folder.ts';
 import { namesIn } from '../../setup/service.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { type Admission, type Codes, planAdmissions } from './enrollments.ts';
+import { type Codes, type HostEnrollment, planEnrollments } from './enrollments.ts';
 
 /**
  * The configuration from the recovery folder and the flags, before anything that it names is run or
@@ -54,7 +54,7 @@ export interface RestoreDraft extends Site {
    * The hosts to enroll before the restore. Their new pre-shared keys are used instead of the copies in the
    * recovery folder.
    */
-  readonly admissions: readonly Admission[];
+  readonly admissions: readonly HostEnrollment[];
   /** The files that the settings name, and that this machine lacks. */
   readonly missingFiles: readonly NamedFile[];
   /**
@@ -102,7 +102,7 @@ export function draftRestore(
   for (const [key, answer = ''] of Object.entries(answers)) changes[key] = answer;
   const load = () => loadWithChanges(config, dirname(layout.settings), changes);
   let settings = load();
-  const { entries, admissions } = planAdmissions(codes, layout, hostsIn(settings));
+  const { entries, admissions } = planEnrollments(codes, layout, hostsIn(settings));
   if (admissions.length > 0) {
     for (const { key, isFormer } of passedSettings) if (isFormer) delete changes[key];
     changes.machines = JSON.stringify(entries);
@@ -116,9 +116,9 @@ export function draftRestore(
   }
   // If `init` chose the folder for on-demand backups and it is gone, choose a new folder beside the current
   // repository.
-  const chosen = findChosenSnapshotFolder(loadWithChanges(config, dirname(layout.settings), {}));
+  const chosen = findChosenOnDemandBackupFolder(loadWithChanges(config, dirname(layout.settings), {}));
   if (chosen !== undefined && chosen === settings.onDemandBackups && !existsSync(chosen)) {
-    const folder = (settings.backup && chooseSnapshotFolder(settings.backup)) ?? '';
+    const folder = (settings.backup && chooseOnDemandBackupFolder(settings.backup)) ?? '';
     if (folder !== chosen) changes['on-demand-backups'] = folder;
     settings = load();
   }
@@ -218,7 +218,7 @@ async function findSource(settings: Settings): Promise<RestorePlan['source']> {
   const { data, store, storePasswordFile } = settings;
   if ((await readPendingRestore(data)) !== undefined) return 'restored';
   const hasSurvived =
-    store === null ? existsSync(storePath(data)) : await isInUse(store, storePasswordFile, data);
+    store === null ? existsSync(databasePath(data)) : await isInUse(store, storePasswordFile, data);
   if (hasSurvived) return 'survived';
   if (namesIn(data).length > 0)
     throw refusal(`${data} is not empty: stop the server, and move that folder away.`);

@@ -21,8 +21,8 @@ import { fetchUnverifiedIdentity } from '../../hsm-client/unverified-identity.ts
 import { Failure } from '../../terminal/failure.ts';
 import { findCandidate, requireJoining } from '../hsm/member/approve.ts';
 
-/** The input of `openHsms`. */
-export interface Opening {
+/** The input of `activateHsms`. */
+export interface HsmActivation {
   readonly api: ApiClient;
   readonly clusterId: string;
   readonly data: string;
@@ -41,7 +41,7 @@ export interface Opening {
  * (its profile) MUST be saved on this machine. Rejects with a Failure that names the HSMs which did not
  * become active.
  */
-export async function openHsms(opening: Opening): Promise<void> {
+export async function activateHsms(opening: HsmActivation): Promise<void> {
   const approved = new Set<string>();
   const step = async (): Promise<readonly cloudhsm.Hsm[]> => {
     const { Hsms = [] } = await describeCluster(opening.api, opening.clusterId);
@@ -98,7 +98,7 @@ async function stateAt(address: HsmAddress): Promise<HsmState | undefined> {
  * backup. It must therefore be on this machine, or on a machine that the user has named. Such an
  * unauthenticated connection never receives the key of an existing HSM's files.
  */
-async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: Opening): Promise<void> {
+async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: HsmActivation): Promise<void> {
   const unlockCode = await code();
   const address = reportedAddress(hsm, hsmsOn);
   const selection = { clusterId, data, trustAnchor: anchorPath(clusterId), allowExpired: true } as const;
@@ -121,7 +121,7 @@ async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: O
   }
 }
 
-async function approveHsm(hsm: cloudhsm.Hsm, { hsmsOn, asAdmin }: Opening): Promise<void> {
+async function approveHsm(hsm: cloudhsm.Hsm, { hsmsOn, asAdmin }: HsmActivation): Promise<void> {
   const [hsmId = '', address] = [hsm.HsmId, trustedAddress(hsm, hsmsOn)];
   showStep(`Approving ${hsmId} at ${addressText(address)}`);
   const candidate = await findCandidate({ address }, hsmId);

@@ -47,7 +47,7 @@ import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { readSecretsFile } from '../../terminal/secrets-file.ts';
-import { type Opening, openHsms } from './activate-hsms.ts';
+import { activateHsms, type HsmActivation } from './activate-hsms.ts';
 import { reconnectStore } from './connect.ts';
 import { addMachineOptions, type MachineOptions } from './machine-options.ts';
 import { isIssuedBy, keysText, type OpenedBackup, openNewestBackup } from './newest-backup.ts';
@@ -220,7 +220,7 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
       if (name !== undefined && progress.reconnects)
         await reconnectStore(api, await requireStore(api, name), asAdmin);
     };
-    await runTogether([() => openHsms(opening), reconnect, () => addHsms(opening, progress.hsms)]);
+    await runTogether([() => activateHsms(opening), reconnect, () => addHsms(opening, progress.hsms)]);
     await saveProfile(plan, name, options.hsmsOn);
     await rm(progressFile, { force: true });
     return [await outcomeText(api, clusterId, name), ...(isLocal ? [secretsText(api, clusterId)] : [])].join(
@@ -339,7 +339,7 @@ async function recordSecrets(
  * Adds HSMs until the cluster has `wanted` of them. If an Availability Zone has no machine for an HSM, it
  * only prints a notice, because the keys work with one HSM.
  */
-async function addHsms(opening: Opening, wanted: number): Promise<void> {
+async function addHsms(opening: HsmActivation, wanted: number): Promise<void> {
   const { api, clusterId } = opening;
   const { SubnetMapping = {}, Hsms = [] } = await describeCluster(api, clusterId);
   const free = Object.keys(SubnetMapping).filter((zone) =>
@@ -357,7 +357,7 @@ async function addHsms(opening: Opening, wanted: number): Promise<void> {
       printNotice(`New keys need an HSM in ${zone} too, which could not be created. ${error.message}`);
     }
   }
-  await openHsms(opening);
+  await activateHsms(opening);
 }
 
 async function outcomeText(api: ApiClient, clusterId: string, name: string | undefined): Promise<string> {

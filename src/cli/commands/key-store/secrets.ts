@@ -37,7 +37,7 @@ export interface ClusterSecrets {
 }
 
 /** What was found in the secrets file or folder. */
-interface Kept extends Pick<ClusterSecrets, 'unlockCodeFile' | 'passwordFile' | 'recoveryKeys'> {
+interface StoredSecrets extends Pick<ClusterSecrets, 'unlockCodeFile' | 'passwordFile' | 'recoveryKeys'> {
   readonly trustAnchor: string | undefined;
 }
 
@@ -69,7 +69,7 @@ export const hasSecretsOf = (given: string, clusterId: string): boolean =>
  * Reads a secrets file, and the recovery keys in the same folder. Those are needed if the cluster has moved
  * to a machine with another recovery key.
  */
-async function readFromFile(file: string): Promise<Kept> {
+async function readFromFile(file: string): Promise<StoredSecrets> {
   const { unlockCode, password, trustAnchor, recoveryKey } = readSecretsFile(file) ?? {};
   const own = recoveryKey === undefined ? [] : [await readRecoveryKey(file)];
   return {
@@ -80,7 +80,7 @@ async function readFromFile(file: string): Promise<Kept> {
   };
 }
 
-async function readFromFormerFolder(given: string, clusterId: string): Promise<Kept> {
+async function readFromFormerFolder(given: string, clusterId: string): Promise<StoredSecrets> {
   const folder = findFormerFolder(given, clusterId) ?? join(given, clusterId);
   const shared = basename(folder) === clusterId ? await recoveryKeysIn(dirname(folder)) : [];
   return {

@@ -62,7 +62,7 @@ async function rekey(name: string, options: Options): Promise<void> {
   const request = rekeyRequest(name, options.key);
   const preview = options.key === undefined ? undefined : await confirmRekey(name, options.key, options);
   const api = await ApiClient.open(options, 's3');
-  if (!options.despiteBackup) await announceNeed(pagesOf(api, request, { estimate: '' }));
+  if (!options.despiteBackup) await printBackupSpace(pagesOf(api, request, { estimate: '' }));
   const rekeyPage = pagesOf(api, request, options.despiteBackup ? { 'despite-backup': '' } : {});
   const requestPage: RequestPage = async (marker) => {
     const page = await rekeyPage(marker);
@@ -91,7 +91,7 @@ async function rekey(name: string, options: Options): Promise<void> {
 }
 
 /** Prints the space that the server's backup will need, if the server has a backup. */
-async function announceNeed(requestPage: RequestPage): Promise<void> {
+async function printBackupSpace(requestPage: RequestPage): Promise<void> {
   const progress = progressLine();
   let bytes = 0;
   let marker: string | undefined;

@@ -123,11 +123,11 @@ function ownProfiles(sections: readonly string[], origin: string): ReadonlyMap<s
 }
 
 /** The settings that determine which program runs, and which server is trusted. */
-const DECIDING = ['endpoint_url', 'credential_process', 'ca_bundle', 'lockholm_log_key'];
+const TRUST_SETTINGS = ['endpoint_url', 'credential_process', 'ca_bundle', 'lockholm_log_key'];
 
 function isUpToDate(sections: readonly string[], name: string, wanted: string | undefined): boolean {
   const deciding = (text: string) =>
-    linesOf(text).filter((line) => DECIDING.some((key) => line.startsWith(key)));
+    linesOf(text).filter((line) => TRUST_SETTINGS.some((key) => line.startsWith(key)));
   const present = sections.filter((section) => isOfAny(section, [name])).join('');
   return wanted !== undefined && deciding(present).toSorted().join() === deciding(wanted).toSorted().join();
 }

@@ -36,7 +36,7 @@ import { NotAllowed } from '../../../server/settings/problems.ts';
 import type { ListenAddress, Settings } from '../../../server/settings/settings.ts';
 import { readText } from '../../client/approval-files.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
-import { defaultPlaces, filesBeside, type Layout } from '../../installation/layout.ts';
+import { defaultInstallPaths, filesBeside, type Layout } from '../../installation/layout.ts';
 import { loadSettingsFile, setMachines } from '../../installation/machine-settings.ts';
 import { findSettingsFile } from '../../installation/settings-file.ts';
 import { OFF_SITE_BACKUP } from '../../off-site-backup/code.ts';
@@ -77,7 +77,7 @@ export function parseCode(text: string): MachineCode {
 export function entryFor({ kind, address }: MachineCode, layout: Layout, keyFile?: string): HostEntry {
   const byDefault =
     kind === 'key-host'
-      ? join(dirname(defaultPlaces(layout).seal), 'key-host-key')
+      ? join(dirname(defaultInstallPaths(layout).seal), 'key-host-key')
       : join(layout.folder, 'machines', `${kind}-${address.host.replaceAll(':', '_')}-${address.port}.key`);
   return { kind, address: addressText(address), key: resolve(keyFile ?? byDefault) };
 }

@@ -14,10 +14,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import {
+  databasePath,
   pendingRestorePath,
   recoveryChoicePath,
   replacedPath,
-  storePath,
 } from '../../../base/files/data-files.ts';
 import { openDataFolder } from '../../../base/files/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
@@ -26,10 +26,10 @@ import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { printable } from '../../../base/text/printable.ts';
 import { isReplacing, readyPath, recoveringPath } from '../../../server/backup/replace-data.ts';
 import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
-import { isHeld, keepHeldData } from '../../../server/backup/stored-recovery-mode.ts';
+import { acceptRolledBackData, isHeld } from '../../../server/backup/stored-recovery-mode.ts';
 import { isRowsChanged } from '../../../server/platform/audit/fresh-rows/entries.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
-import type { Choice, RecoveryMode } from '../../../server/recovery/recovery-mode.ts';
+import type { RecoveryChoice, RecoveryMode } from '../../../server/recovery/recovery-mode.ts';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
@@ -71,7 +71,7 @@ export async function findRecoveryModeStep(
   if (keeps && isReplacing(data))
     throw new Failure('This server is being rolled forward. Start it, and run lockholm recover.');
   if (keeps && isHeld(data)) return keepSingleServer(data);
-  if (keeps && existsSync(storePath(data)))
+  if (keeps && existsSync(databasePath(data)))
     throw new Failure(
       'This server is not in recovery mode. Run lockholm recover without --keep, or start it with another repository.',
       EXIT_USAGE,
@@ -96,7 +96,7 @@ const keepSingleServer = (data: string): Step => ({
   remedy: KEEP,
   async run() {
     using _owner = actAsOwner(data);
-    await keepHeldData(data);
+    await acceptRolledBackData(data);
     printNotice(
       'Create a new repository with lockholm backup init, restart the server with it, and then run lockholm recover again.',
     );
@@ -121,7 +121,7 @@ const keepAtNextStart = (data: string): Step => ({
 });
 
 /** Writes the operator's choice to a file, from which the node reads it. */
-async function choose(data: string, way: Choice['way']): Promise<void> {
+async function choose(data: string, way: RecoveryChoice['way']): Promise<void> {
   using _owner = actAsOwner(data);
   await replaceFileDurably(recoveryChoicePath(data), `${JSON.stringify({ id: randomUUID(), way })}\n`, 0o600);
 }

@@ -7,7 +7,7 @@ import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { exponentialBackoff } from '../../../base/scheduling/retry.ts';
 import type { Channel } from '../../../keys/volume-host/nbd/channel.ts';
-import { dial, goOption, type NbdTarget, type OptionRequest } from '../../../keys/volume-host/nbd/dial.ts';
+import { dial, type NbdTarget, nbdGoOption, type OptionRequest } from '../../../keys/volume-host/nbd/dial.ts';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import type { ProfileOptions } from '../../client/api-profile.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -44,7 +44,7 @@ export class Link {
    */
   static async open(volumeId: string, options: LinkOptions): Promise<Link> {
     const target = await findTarget(volumeId, options);
-    const sentinel = await dial(target, [goOption()]).catch((error: unknown) => {
+    const sentinel = await dial(target, [nbdGoOption()]).catch((error: unknown) => {
       throw new Failure(
         `${volumeId} cannot be reached at port ${target.port} of ${target.host}: ${reasonOf(error)}. Open that port, or name another address with --address.`,
         undefined,
@@ -81,8 +81,8 @@ export class Link {
     for await (const _ of attempts(signal)) {
       try {
         // Try the known pre-shared key first, because it stays valid after the caller's credentials expire.
-        const sentinel = await dial(this.#target, [goOption()]).catch(async () =>
-          (await this.#refresh()) ? dial(this.#target, [goOption()]) : undefined,
+        const sentinel = await dial(this.#target, [nbdGoOption()]).catch(async () =>
+          (await this.#refresh()) ? dial(this.#target, [nbdGoOption()]) : undefined,
         );
         if (sentinel === undefined) return false;
         this.#sentinel = sentinel;

@@ -14,7 +14,7 @@ import {
   toEverybody,
   toParty,
 } from './external-principals.ts';
-import { byType, defineKind, type FoundResource, keyOr, type Named } from './kind.ts';
+import { byType, defineKind, type FoundResource, keyOr, type NamedResource } from './kind.ts';
 import type { Scope } from './scope.ts';
 
 const s3 = (...actions: readonly string[]) => actions.map((action) => `s3:${action}`);
@@ -82,7 +82,7 @@ const bucketKind = (buckets: readonly { Name: string | undefined }[], own: OwnBu
  * Whether S3 or a load balancer may deliver access logs to the bucket. Both require SSE-S3. Source: "Enabling
  * Amazon S3 server access logging", and "Enable access logs for your Application Load Balancer".
  */
-async function receivesAccessLogs({ name: Bucket, scope }: Named): Promise<boolean> {
+async function receivesAccessLogs({ name: Bucket, scope }: NamedResource): Promise<boolean> {
   const { Policy = '' } = (await scope.tryCall('s3:GetBucketPolicy', { Bucket })).output ?? {};
   const { Grants = [] } = (await scope.tryCall('s3:GetBucketAcl', { Bucket })).output ?? {};
   return (
@@ -91,7 +91,7 @@ async function receivesAccessLogs({ name: Bucket, scope }: Named): Promise<boole
   );
 }
 
-async function byPolicyOrAcl(bucket: Named): Promise<readonly Opening[]> {
+async function byPolicyOrAcl(bucket: NamedResource): Promise<readonly Opening[]> {
   const { name: Bucket, arn, scope } = bucket;
   const { Policy } = (await scope.call('s3:GetBucketPolicy', { Bucket })) ?? {};
   const { Owner, Grants } = (await scope.call('s3:GetBucketAcl', { Bucket })) ?? {};
@@ -121,7 +121,7 @@ async function byPolicyOrAcl(bucket: Named): Promise<readonly Opening[]> {
  */
 async function isBlocked(
   setting: 'IgnorePublicAcls' | 'RestrictPublicBuckets',
-  { name: Bucket, scope }: Named,
+  { name: Bucket, scope }: NamedResource,
 ): Promise<boolean> {
   const ofBucket = await scope.call('s3:GetPublicAccessBlock', { Bucket });
   if (ofBucket?.PublicAccessBlockConfiguration?.[setting]) return true;
@@ -130,7 +130,7 @@ async function isBlocked(
   return ofAccount?.PublicAccessBlockConfiguration?.[setting] ?? false;
 }
 
-async function byReplication({ name, scope }: Named, own: OwnBuckets): Promise<readonly Opening[]> {
+async function byReplication({ name, scope }: NamedResource, own: OwnBuckets): Promise<readonly Opening[]> {
   const answer = await scope.call('s3:GetBucketReplication', { Bucket: name });
   return (answer?.ReplicationConfiguration?.Rules ?? []).flatMap(
     ({ Destination: { Bucket = '', Account } = {} }) => {

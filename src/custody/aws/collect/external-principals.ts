@@ -89,7 +89,7 @@ const otherAccounts = (scope: Scope, names: readonly (string | undefined)[]): re
   );
 
 /** The resource that a policy protects. */
-export interface Guarded {
+export interface GuardedResource {
   /** The resource's ARN. If it ends in `/`, it stands for every ARN with that prefix. */
   readonly arn: string;
   /** The actions that reveal the data, use the key, or let the caller grant itself such access. */
@@ -113,7 +113,11 @@ export function restrictPublic(openings: readonly Opening[]): readonly Opening[]
 }
 
 /** Returns the external access that a resource policy, key policy or trust policy may allow. */
-export function policyOpenings(scope: Scope, text: string | undefined, guarded: Guarded): readonly Opening[] {
+export function policyOpenings(
+  scope: Scope,
+  text: string | undefined,
+  guarded: GuardedResource,
+): readonly Opening[] {
   // Kinesis returns an empty object if a stream has no policy.
   if (!text || text === '{}') return [];
   const document = parseJson(text);
@@ -193,7 +197,7 @@ const STRANGER = 'any-stranger';
 function callerOpenings(
   scope: Scope,
   statements: readonly Statement[],
-  guarded: Guarded,
+  guarded: GuardedResource,
 ): readonly Opening[] {
   const allows = statements.filter(({ effect }) => effect === 'Allow');
   const principals = allows.flatMap(({ principal }) => principal?.values.map(({ name }) => name) ?? []);
@@ -247,7 +251,7 @@ const ordinaryRequest: ReadonlyMap<string, readonly string[]> = new Map([
 function compileReach(
   scope: Scope,
   statements: readonly Statement[],
-  { arn, actions }: Guarded,
+  { arn, actions }: GuardedResource,
 ): (account: string) => Pick<Opening, 'doubt'> | undefined {
   const policy = compilePolicy({ variables: true, statements }, BY_POLICY);
   const subject = { resourceAccount: scope.account.id as AccountId, policyIsRequired: true };

@@ -60,16 +60,16 @@ interface KindRow<Item> extends KindFacts {
    * Returns the encryption setting: undefined if a call failed, or `unknown` if a field is missing or has an
    * unrecognised value.
    */
-  key(item: Item, found: Named): Later<KeySetting | readonly KeySetting[] | undefined>;
+  key(item: Item, found: NamedResource): Later<KeySetting | readonly KeySetting[] | undefined>;
   /** Returns the external access, or undefined if access depends only on settings that are not examined. */
-  openings?(item: Item, found: Named): Later<readonly Opening[] | undefined>;
+  openings?(item: Item, found: NamedResource): Later<readonly Opening[] | undefined>;
   /** By default, a resource is in use, and shares its data key with no other. */
   usage?(item: Item): Usage;
-  obstacle?(item: Item, found: Named): Later<string | undefined>;
+  obstacle?(item: Item, found: NamedResource): Later<string | undefined>;
 }
 
 /** An identified resource, with the scope for calls about it. */
-export interface Named {
+export interface NamedResource {
   readonly name: string;
   readonly arn: string;
   readonly scope: Scope;

@@ -9,13 +9,13 @@
  */
 import { ebsKinds } from './ebs.ts';
 import { type Opening, policyOpenings } from './external-principals.ts';
-import { arnOf, byType, defineKind, type ExamineKind, keyIf, keyOr, type Named } from './kind.ts';
+import { arnOf, byType, defineKind, type ExamineKind, keyIf, keyOr, type NamedResource } from './kind.ts';
 import { rdsKinds } from './rds.ts';
 import type { Scope } from './scope.ts';
 
 const itself = (name: string): string => name;
 
-const byPolicy = ({ arn, scope }: Named, policy: string | undefined, ...actions: readonly string[]) =>
+const byPolicy = ({ arn, scope }: NamedResource, policy: string | undefined, ...actions: readonly string[]) =>
   policyOpenings(scope, policy, { arn, actions });
 
 /** Marks openings as conditional, for services that also require a network route, which is not examined. */
@@ -24,9 +24,9 @@ const ifReachable = (openings: readonly Opening[]): readonly Opening[] =>
 
 const queueAttributes = async (scope: Scope, QueueUrl: string) =>
   (await scope.call('sqs:GetQueueAttributes', { QueueUrl, AttributeNames: ['All'] }))?.Attributes;
-const topicAttributes = async ({ scope, arn }: Named) =>
+const topicAttributes = async ({ scope, arn }: NamedResource) =>
   (await scope.call('sns:GetTopicAttributes', { TopicArn: arn }))?.Attributes;
-const domainStatus = async ({ scope, name }: Named) =>
+const domainStatus = async ({ scope, name }: NamedResource) =>
   (await scope.call('es:DescribeDomain', { DomainName: name }))?.DomainStatus;
 const listVaults = async (scope: Scope) => (await scope.call('backup:ListBackupVaults', {}))?.BackupVaultList;
 
@@ -34,7 +34,7 @@ const listVaults = async (scope: Scope) => (await scope.call('backup:ListBackupV
  * Returns a DynamoDB table's resource policy. DynamoDB also reports "not found" for a table that is not
  * active, which must not be mistaken for a deletion.
  */
-async function tablePolicy({ scope, name, arn }: Named): Promise<string | undefined> {
+async function tablePolicy({ scope, name, arn }: NamedResource): Promise<string | undefined> {
   const { output } = await scope.tryCall('dynamodb:DescribeTable', { TableName: name });
   const { TableStatus = 'ACTIVE' } = output?.Table ?? {};
   const { error } = await scope.tryCall('dynamodb:GetResourcePolicy', { ResourceArn: arn });

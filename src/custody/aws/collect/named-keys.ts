@@ -6,7 +6,7 @@
  * account and Region, and `home` is the scope of the account's default Region.
  */
 import { type AwsKey, examineForeignKey, examineKey, isAliasOfAws, qualifyKey } from './keys.ts';
-import type { FoundResource, Named } from './kind.ts';
+import type { FoundResource, NamedResource } from './kind.ts';
 import type { Scope } from './scope.ts';
 
 /**
@@ -49,7 +49,10 @@ async function examineNamedKey(home: Scope, arn: string): Promise<readonly AwsKe
  * sharing attributes need not be read. Source: "Share an Amazon EBS snapshot" and "Sharing encrypted
  * snapshots" in their guides.
  */
-export async function isUnderKeyOfAws(key: string | undefined, { arn, scope }: Named): Promise<boolean> {
+export async function isUnderKeyOfAws(
+  key: string | undefined,
+  { arn, scope }: NamedResource,
+): Promise<boolean> {
   if (key === undefined) return false;
   const KeyId = qualifyKey(key, { arn, account: scope.account.id, region: scope.region });
   if (!KeyId.startsWith(scope.arn('kms', 'key/'))) return isAliasOfAws(KeyId);

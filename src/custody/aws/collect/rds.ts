@@ -12,7 +12,7 @@ import {
   type KeySetting,
   keyIf,
   keyOr,
-  type Named,
+  type NamedResource,
 } from './kind.ts';
 import { isUnderKeyOfAws } from './named-keys.ts';
 import type { Scope } from './scope.ts';
@@ -38,8 +38,10 @@ const rdsKey = ({
     ? keyIf(StorageEncrypted ?? Encrypted, KmsKeyId)
     : byType(type, { none: 'none', 'sse-rds': 'aws-owned', 'sse-kms': keyOr(KmsKeyId, 'unknown') });
 
-const canBeShared = async (item: RdsStorage & { SnapshotType?: string }, snapshot: Named): Promise<boolean> =>
-  item.SnapshotType !== 'automated' && !(await isUnderKeyOfAws(item.KmsKeyId, snapshot));
+const canBeShared = async (
+  item: RdsStorage & { SnapshotType?: string },
+  snapshot: NamedResource,
+): Promise<boolean> => item.SnapshotType !== 'automated' && !(await isUnderKeyOfAws(item.KmsKeyId, snapshot));
 
 /**
  * Resources with a "link" in common are assumed to share a data key. All databases and snapshots get the same

@@ -7,10 +7,10 @@
 import { createPrivateKey, hash } from 'node:crypto';
 import type { SupportedFamily } from '../../../base/aws/key-specs.ts';
 import { families } from './families.ts';
-import type { SupportedRow } from './key-material.ts';
+import type { SupportedKeySpec } from './key-material.ts';
 import { privateBytes } from './key-pair.ts';
 
-type Conversion = (given: Buffer, spec: SupportedRow) => Buffer | undefined;
+type Conversion = (given: Buffer, spec: SupportedKeySpec) => Buffer | undefined;
 
 /** The conversion for each key family. It is applied only to bytes that an import would refuse. */
 const conversions: Readonly<Partial<Record<SupportedFamily, Conversion>>> = {
@@ -23,7 +23,7 @@ const conversions: Readonly<Partial<Record<SupportedFamily, Conversion>>> = {
 };
 
 /** Returns the material in its stored form, or undefined if the bytes cannot be a key of this spec. */
-export function fitChosenMaterial(given: Buffer, spec: SupportedRow): Buffer | undefined {
+export function fitChosenMaterial(given: Buffer, spec: SupportedKeySpec): Buffer | undefined {
   const family = families[spec.family];
   const imported = family.import?.(given, spec);
   if (imported !== undefined) return imported;

@@ -7,7 +7,7 @@ import { generateEccKey } from './ecc/generate.ts';
 import { importEccKey } from './ecc/import.ts';
 import { generateHmacKey } from './hmac/generate.ts';
 import { importHmacKey } from './hmac/import.ts';
-import type { SupportedRow } from './key-material.ts';
+import type { SupportedKeySpec } from './key-material.ts';
 import { generateMlDsaKey } from './ml-dsa/generate.ts';
 import { generateMlKemKey } from './ml-kem/generate.ts';
 import { generateRsaKey } from './rsa/generate.ts';
@@ -17,7 +17,7 @@ import { importSymmetricKey } from './symmetric/import.ts';
 
 interface Family {
   /** Generates key material, which the caller erases. */
-  generate(spec: SupportedRow): Buffer | Promise<Buffer>;
+  generate(spec: SupportedKeySpec): Buffer | Promise<Buffer>;
   /**
    * Converts unwrapped bytes to the stored form, or returns undefined if they are not a key of this spec. The
    * caller erases input and result. Absent if the family does not support import.
@@ -25,7 +25,7 @@ interface Family {
    * With `isReimport`, a private key is not validated, because an earlier version may have accepted it. The
    * caller MUST then check that the KMS key has had exactly this material.
    */
-  import?(material: Buffer, spec: SupportedRow, isReimport?: boolean): Buffer | undefined;
+  import?(material: Buffer, spec: SupportedKeySpec, isReimport?: boolean): Buffer | undefined;
 }
 
 export const families: Readonly<Record<SupportedFamily, Family>> = {

@@ -9,7 +9,7 @@ import type { Binding } from '../protocol/binding.ts';
 import { EngineError } from '../protocol/messages.ts';
 
 /** The properties of a key spec that Lockholm supports, such as its family and size. */
-export type SupportedRow = NonNullable<ReturnType<typeof supportedSpec>>;
+export type SupportedKeySpec = NonNullable<ReturnType<typeof supportedSpec>>;
 
 /** The prefix of a multi-Region key's id. */
 const MULTI_REGION = 'mrk-';
@@ -20,7 +20,7 @@ const ORIGINS = ['AWS_KMS', 'EXTERNAL', 'EXTERNAL_KEY_STORE'];
  * Returns the key spec for material that is about to be generated or imported. Throws `refused` if the
  * binding is invalid, already has a material id, or does not allow this origin.
  */
-export function newMaterialSpec(binding: Binding, origin: 'AWS_KMS' | 'EXTERNAL'): SupportedRow {
+export function newMaterialSpec(binding: Binding, origin: 'AWS_KMS' | 'EXTERNAL'): SupportedKeySpec {
   const spec = keySpecOf(binding);
   if (binding.materialId !== '') throw new EngineError('refused', 'new material has no id yet');
   // A key in an external key store has generated material too, because data is encrypted in the engine before
@@ -32,7 +32,7 @@ export function newMaterialSpec(binding: Binding, origin: 'AWS_KMS' | 'EXTERNAL'
 }
 
 /** Returns the key spec of a binding. Throws `refused` unless it is a valid binding of key material. */
-export function keySpecOf(binding: Binding): SupportedRow {
+export function keySpecOf(binding: Binding): SupportedKeySpec {
   const spec = supportedSpec(binding.keySpec);
   const allowed =
     binding.kind === 'key-material' &&

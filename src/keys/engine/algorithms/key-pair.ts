@@ -10,7 +10,7 @@ import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
 import { isValidPrivateKey } from '../../algorithms/private-key.ts';
 import type { OpenedToken } from '../opened-tokens.ts';
 import { EngineError } from '../protocol/messages.ts';
-import { keySpecOf, type SupportedRow } from './key-material.ts';
+import { keySpecOf, type SupportedKeySpec } from './key-material.ts';
 
 export interface KeyPair {
   readonly privateKey: KeyObject;
@@ -57,9 +57,9 @@ export const publicBytes = (key: KeyObject): Buffer => key.export({ format: 'der
  */
 export function importKeyPair(
   der: Buffer,
-  spec: SupportedRow,
+  spec: SupportedKeySpec,
   isReimport: boolean,
-  fits: (key: KeyObject, spec: SupportedRow) => boolean,
+  fits: (key: KeyObject, spec: SupportedKeySpec) => boolean,
 ): Buffer | undefined {
   try {
     const { privateKey } = parseKeyPair(der);

@@ -164,11 +164,11 @@ export function slowLane(
       const found = unwrapMaterial(domain, request, binding);
       const material = families[spec.family].import?.(found, spec, request.existing);
       if (material !== found) found.fill(0);
-      if (material === undefined) throw incorrect(found, 'the material is not a key of this spec');
+      if (material === undefined) throw eraseAndRefuse(found, 'the material is not a key of this spec');
       const id = materialIdIn(domain.state, binding.keyId, material, request.known);
       // A reimport (`existing`) must supply material that the key has had, and any other import must not.
       if (request.known.includes(id) !== request.existing)
-        throw incorrect(material, 'the material is not the one expected');
+        throw eraseAndRefuse(material, 'the material is not the one expected');
       return sealMaterial(binding, material, request.known);
     },
     forgetAll() {
@@ -216,7 +216,7 @@ function unwrapMaterial(domain: Domain, request: RequestOf<'importMaterial'>, ma
 }
 
 /** Erases rejected material, and returns the error to throw. */
-function incorrect(material: Buffer, why: string): EngineError {
+function eraseAndRefuse(material: Buffer, why: string): EngineError {
   material.fill(0);
   return new EngineError('incorrect-material', why);
 }

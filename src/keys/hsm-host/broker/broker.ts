@@ -22,7 +22,7 @@ interface Login {
 const REOPEN_MS = 500;
 
 /** The PKCS #11 mechanisms that a token must offer. */
-const NEEDED = ['AES_CBC', 'AES_KEY_GEN'] as const;
+const REQUIRED_MECHANISMS = ['AES_CBC', 'AES_KEY_GEN'] as const;
 
 /** Serves the requests of keys/hsm/protocol/broker-messages.ts for one token. */
 export class Broker {
@@ -113,7 +113,7 @@ export class Broker {
   }
 
   #missing() {
-    return NEEDED.filter((name) => !this.#open().offers(name));
+    return REQUIRED_MECHANISMS.filter((name) => !this.#open().offers(name));
   }
 
   /**

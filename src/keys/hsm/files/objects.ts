@@ -199,7 +199,7 @@ export type KindName = keyof typeof kinds;
 export type ValueOf<K extends KindName> = FieldType<(typeof kinds)[K]['value']>;
 export type Key = ValueOf<'key'>;
 /** Kinds from this number on are not replicated. */
-export const OWN_KINDS = 128;
+export const FIRST_LOCAL_KIND = 128;
 
 const byNumber = new Map<number, KindName>(
   (Object.keys(kinds) as KindName[]).map((name) => [kinds[name].number, name]),

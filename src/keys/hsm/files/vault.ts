@@ -23,10 +23,10 @@ import type { LogRecord, RecordRef } from './log.ts';
 import {
   decodeValue,
   encodeValue,
+  FIRST_LOCAL_KIND,
   type KindName,
   kindOf,
   kinds,
-  OWN_KINDS,
   type ValueOf,
 } from './objects.ts';
 import type { HsmStore, StoreMetadata } from './store.ts';
@@ -143,7 +143,7 @@ export class Vault {
   /** Applies a change of another member. Throws `refused`, `full`. */
   receive(received: Change): void {
     const kind = kindOf(received.kind);
-    if (kind === undefined || received.kind >= OWN_KINDS)
+    if (kind === undefined || received.kind >= FIRST_LOCAL_KIND)
       throw new HsmError('refused', 'a change has an unknown kind');
     const isNewer = wins(received, this.#objectsOf(kind).get(received.id)?.meta);
     // Skip a change only if it is both superseded and covered by the position. The position alone does not
@@ -194,7 +194,7 @@ export class Vault {
 
   #replicated(): readonly StoredObject[] {
     return [...this.#objects].flatMap(([kind, map]) =>
-      kinds[kind].number < OWN_KINDS ? [...map.values()] : [],
+      kinds[kind].number < FIRST_LOCAL_KIND ? [...map.values()] : [],
     );
   }
 
@@ -203,7 +203,7 @@ export class Vault {
     for (const map of this.#objects.values()) {
       for (const stored of map.values()) {
         const { kind, meta, value } = stored;
-        if (meta.kind >= OWN_KINDS || !wanted(stored)) continue;
+        if (meta.kind >= FIRST_LOCAL_KIND || !wanted(stored)) continue;
         out.push({ ...meta, content: value === undefined ? NOTHING : encodeValue(kind, value as never) });
       }
     }
@@ -245,7 +245,7 @@ export class Vault {
     content: Buffer | undefined,
     priority: Priority = 'ordinary',
   ): Change {
-    const origin = kinds[kind].number >= OWN_KINDS ? '' : this.hsmId;
+    const origin = kinds[kind].number >= FIRST_LOCAL_KIND ? '' : this.hsmId;
     return {
       kind: kinds[kind].number,
       id,

@@ -60,7 +60,7 @@ export function hasLostRule(vault: Vault, key: HsmObject): boolean {
  * Whether this OAEP ciphertext is the first part of an RSA-AES blob that the earlier version made. The
  * temporary AES key in such a blob is not marked as temporary.
  */
-export const isEarlierHead = (vault: Vault, ciphertext: Uint8Array): boolean =>
+export const isLegacyRsaAesPrefix = (vault: Vault, ciphertext: Uint8Array): boolean =>
   vault.get('restriction', `${hashOfBytes('head', ciphertext)}/head/rsa-aes`) !== undefined;
 
 /**

@@ -27,7 +27,7 @@ import { showKey, showRecipient } from '../quorum/actions.ts';
 import type { Approval, Attempt } from '../quorum/quorum.ts';
 import type { Session } from '../users/sessions.ts';
 import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
-import { isEarlierHead, mayBeEarlierTemporaryKey } from './legacy-rules.ts';
+import { isLegacyRsaAesPrefix, mayBeEarlierTemporaryKey } from './legacy-rules.ts';
 
 type HowExported = Pick<ExportStatement, 'mechanism' | 'wrappingHandle' | 'wrappingKey' | 'wrapped'>;
 
@@ -233,7 +233,7 @@ export function unwrap(
   parse: (bytes: Buffer) => KeyObject | undefined,
 ): KeyObject {
   const cipher = cipherFor(permit(wrapping, 'UNWRAP', mechanism), mechanism, 'UNWRAP');
-  const isAcceptable = wrapped.length <= MAX_WRAPPED && !isEarlierHead(parts.hsm.vault, wrapped);
+  const isAcceptable = wrapped.length <= MAX_WRAPPED && !isLegacyRsaAesPrefix(parts.hsm.vault, wrapped);
   const bytes = isAcceptable ? cipher.decrypt(wrapped) : undefined;
   const material = bytes && !isTemporaryKey(bytes) ? parse(bytes) : undefined;
   bytes?.fill(0);

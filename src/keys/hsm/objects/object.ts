@@ -41,7 +41,7 @@ const classes = {
 /** Resolves the attributes of a record. */
 export function objectOf(handle: string, key: Key, changed: Attributes = new Map()): HsmObject {
   const stored = storedAttributes(key);
-  const attributes = new Map([...defaultsOf(key), ...stored, ...changed, ...factsOf(key)]);
+  const attributes = new Map([...defaultsOf(key), ...stored, ...changed, ...derivedAttributesOf(key)]);
   return {
     ...key,
     handle,
@@ -128,7 +128,7 @@ export function defaultsOf(key: Key): Attributes {
 }
 
 /** Returns the attributes that follow from the material and its history. */
-export function factsOf(key: Key): Attributes {
+export function derivedAttributesOf(key: Key): Attributes {
   const { material } = key;
   const stored = storedAttributes(key);
   if (material.type === 'none') return attributesOf({ CLASS: numberOf(stored, 'CLASS') });

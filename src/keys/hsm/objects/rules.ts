@@ -17,7 +17,7 @@ import {
 import { HsmError } from '../protocol/errors.ts';
 import {
   type Mechanism,
-  type MechanismRow,
+  type MechanismProperties,
   mechanismFunctions,
   mechanisms,
   schemes,
@@ -33,7 +33,14 @@ import {
   textOf,
   toTemplate,
 } from './attributes.ts';
-import { defaultsOf, factsOf, type HsmObject, hasSecret, isReadable, objectOf } from './object.ts';
+import {
+  defaultsOf,
+  derivedAttributesOf,
+  type HsmObject,
+  hasSecret,
+  isReadable,
+  objectOf,
+} from './object.ts';
 
 export type KeyFunction = 'ENCRYPT' | 'DECRYPT' | 'SIGN' | 'VERIFY' | 'WRAP' | 'UNWRAP' | 'DERIVE';
 
@@ -123,7 +130,7 @@ export function newRecord({ owner, origin, material, given }: NewObject): Key {
     extension: { attributes: toTemplate(stored), original: '', managementQuorum: 0, usageQuorum: 0 },
   });
   const settable = defaultsOf(key);
-  const facts = factsOf(key);
+  const facts = derivedAttributesOf(key);
   for (const [name, value] of given) {
     if (history.includes(name) || (name === 'TRUSTED' && value[0] === 1)) throw readOnly(name);
     if (name === 'ALWAYS_AUTHENTICATE' && value[0] === 1)
@@ -225,7 +232,7 @@ export function withChanges(object: HsmObject, changes: Attributes, handle = obj
 const kept: readonly AttributeName[] = ['CLASS', 'KEY_TYPE', 'ALWAYS_SENSITIVE'];
 
 /** A key that may be used with a mechanism, together with that mechanism's properties. */
-export interface Permitted extends MechanismRow {
+export interface Permitted extends MechanismProperties {
   readonly key: KeyObject;
 }
 
@@ -243,7 +250,7 @@ export function permit(object: HsmObject, use: KeyFunction, mechanism: Mechanism
  * Returns the properties of a mechanism, if it supports the function `use`. Throws `mechanism`,
  * `mechanism-parameter`.
  */
-export function mechanismFor({ type, ...given }: Mechanism, use: string): MechanismRow {
+export function mechanismFor({ type, ...given }: Mechanism, use: string): MechanismProperties {
   const row = mechanisms.get(type);
   if (row === undefined || !mechanismFunctions(row).some((name) => name === use))
     throw new HsmError(

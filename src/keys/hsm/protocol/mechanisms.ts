@@ -103,7 +103,7 @@ export const schemes = {
 export type Scheme = keyof typeof schemes;
 
 /** The properties of one mechanism. */
-export interface MechanismRow {
+export interface MechanismProperties {
   readonly scheme: Scheme;
   /** The hash that the mechanism applies to its input, if any. */
   readonly hash?: Hash;
@@ -112,15 +112,17 @@ export interface MechanismRow {
 }
 type MechanismFunction = (typeof schemes)[Scheme]['functions'][number];
 
-export const mechanismFunctions = ({ scheme, functions }: MechanismRow): readonly MechanismFunction[] =>
-  functions ?? schemes[scheme].functions;
+export const mechanismFunctions = ({
+  scheme,
+  functions,
+}: MechanismProperties): readonly MechanismFunction[] => functions ?? schemes[scheme].functions;
 
 /** Returns the entries of a scheme for each hash. `types` has their CKM numbers, in the order of `hashes`. */
 const withHashes = (scheme: Scheme, types: readonly number[]) =>
   (Object.keys(hashes) as Hash[]).map((hash, index) => [types[index] as number, { scheme, hash }] as const);
 
 /** Every mechanism, by its CKM number. */
-export const mechanisms: ReadonlyMap<number, MechanismRow> = new Map<number, MechanismRow>([
+export const mechanisms: ReadonlyMap<number, MechanismProperties> = new Map<number, MechanismProperties>([
   [CKM.AES_KEY_GEN, { scheme: 'aes-generate' }],
   [CKM.GENERIC_SECRET_KEY_GEN, { scheme: 'secret-generate' }],
   [CKM.RSA_PKCS_KEY_PAIR_GEN, { scheme: 'rsa-generate' }],

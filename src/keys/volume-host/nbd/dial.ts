@@ -102,7 +102,7 @@ export async function exchange(channel: Channel, { code, data }: OptionRequest) 
  * Returns the option that opens an export. The empty name selects the volume that the pre-shared key belongs
  * to.
  */
-export const goOption = (name: Buffer = Buffer.alloc(0)): OptionRequest => ({
+export const nbdGoOption = (name: Buffer = Buffer.alloc(0)): OptionRequest => ({
   code: options.go,
   data: Buffer.concat([integer(4, name.length), name, integer(2, 0)]),
 });

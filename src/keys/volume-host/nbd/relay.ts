@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net';
 import { Channel, Disconnect } from './channel.ts';
-import { exchange, goOption, type OptionRequest } from './dial.ts';
+import { exchange, nbdGoOption, type OptionRequest } from './dial.ts';
 import { readOptions } from './handshake.ts';
 import {
   CHUNK_MAGIC,
@@ -98,7 +98,7 @@ class Relay {
         continue;
       }
       // Send the old option EXPORT_NAME to the host as GO, and convert the reply back below.
-      const option = code === options.exportName ? goOption(data) : { code, data };
+      const option = code === options.exportName ? nbdGoOption(data) : { code, data };
       const { replies, isAccepted } = await exchange(host, option);
       if (code !== options.exportName) for (const { type, body } of replies) reply(type, body);
       else if (isAccepted && replies[0])

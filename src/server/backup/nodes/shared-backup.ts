@@ -28,7 +28,7 @@ import { PROGRESS_ROW, PRUNE_ROW, type Progress, progressTable, pruneTable } fro
 /** How long a starting node waits for its comparison with the repository, which may hang. */
 const CHECK_MS = 10_000;
 /** The maximum number of entries to read from the change feed at startup. */
-const FEED = 1000;
+const MAX_FEED_ENTRIES = 1000;
 /** If no node sends a heartbeat for this long, the database counts as unavailable. */
 const OUTAGE_MS = LEASE_MS / 2;
 const NO_STATE: BackupState = { incomplete: 0 };
@@ -216,11 +216,11 @@ export class SharedBackup implements Backup {
   async #unsavedChanges(): Promise<readonly ChangeEntry[] | 'unknown'> {
     const { store, tableNamed } = this.#parts.source;
     const changes = await store
-      .changes(this.#progress?.value.position ?? '0', FEED)
+      .changes(this.#progress?.value.position ?? '0', MAX_FEED_ENTRIES)
       .catch((error: unknown) => {
         if (!(error instanceof StoreError && error.code === 'pruned')) throw error;
       });
-    if (changes === undefined || changes.length >= FEED) return 'unknown';
+    if (changes === undefined || changes.length >= MAX_FEED_ENTRIES) return 'unknown';
     // The change feed of an upgraded database can name tables that no longer exist.
     return changes.filter(({ table }) => findTable({ tableNamed }, table)?.backup === 'sync');
   }

@@ -5,7 +5,7 @@ import { BackupError } from '../errors.ts';
 import { type BackupRecord, backupTable } from '../record.ts';
 import { removeBackup } from '../remove.ts';
 import type { BackupParts } from '../status.ts';
-import { backupId, backupShape, requireBackup, shownBackup } from './describe-backup.ts';
+import { backupId, backupShape, requireBackup, toBackupDescription } from './describe-backup.ts';
 
 /**
  * Deletes a backup's files but keeps its record, because the custody report needs to list what the backup
@@ -59,7 +59,7 @@ export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts
       const value: BackupRecord = { ...stored.value, status: 'Deleted', deleted };
       call.record.responseElements = { backupId: BackupId, how };
       await call.commit(backupTable.update(stored, value));
-      return shownBackup(value, undefined);
+      return toBackupDescription(value, undefined);
     },
   });
 

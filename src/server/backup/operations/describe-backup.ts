@@ -58,7 +58,7 @@ export const describeBackup = (parts: BackupParts) =>
     audit: ['BackupId'],
     async run({ BackupId }) {
       const stored = await requireBackup(parts.rows, BackupId);
-      return currentBackup(stored.value, parts);
+      return describeWithProgress(stored.value, parts);
     },
   });
 
@@ -70,11 +70,14 @@ export async function requireBackup(rows: Rows, id: string): Promise<Stored<Back
 }
 
 /**
- * Like `shownBackup`, with an on-demand backup's progress, or a repository's incomplete recovery points.
- * `lone` writes on-demand backups, and `continuous` writes the repository.
+ * Like `toBackupDescription`, with an on-demand backup's progress, or a repository's incomplete recovery
+ * points. `lone` writes on-demand backups, and `continuous` writes the repository.
  */
-export function currentBackup(record: BackupRecord, { lone, continuous }: BackupParts): BackupDescription {
-  const shown = shownBackup(record, lone.progress(record.id));
+export function describeWithProgress(
+  record: BackupRecord,
+  { lone, continuous }: BackupParts,
+): BackupDescription {
+  const shown = toBackupDescription(record, lone.progress(record.id));
   const { id, shortfall } = continuous?.state ?? {};
   const losses = [...shown.Losses];
   if (record.incomplete && record.status !== 'Deleted') {
@@ -89,7 +92,7 @@ export function currentBackup(record: BackupRecord, { lone, continuous }: Backup
 }
 
 /** Converts a backup record to its form in a response. */
-export function shownBackup(record: BackupRecord, files: number | undefined): BackupDescription {
+export function toBackupDescription(record: BackupRecord, files: number | undefined): BackupDescription {
   const {
     id,
     kind = 'snapshot',

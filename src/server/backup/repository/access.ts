@@ -39,11 +39,15 @@ export async function removeRepository(path: string): Promise<void> {
  * The calls before which the leader of a high-availability cluster must confirm that it still leads. `copy`
  * needs no confirmation, because it only adds content that never changes.
  */
-const CONFIRMED: ReadonlySet<keyof UnguardedAccess> = new Set(['publish', 'remove', 'removeEarlierCopies']);
+const CALLS_NEEDING_LEADERSHIP: ReadonlySet<keyof UnguardedAccess> = new Set([
+  'publish',
+  'remove',
+  'removeEarlierCopies',
+]);
 
 /**
  * Returns access to the repository. Its calls reject once `signal` aborts. `confirm` runs before each call in
- * `CONFIRMED`, and prevents that call by rejecting.
+ * `CALLS_NEEDING_LEADERSHIP`, and prevents that call by rejecting.
  */
 export function accessThrough(
   child: CallProcess,
@@ -53,7 +57,7 @@ export function accessThrough(
   const method =
     (name: keyof UnguardedAccess) =>
     async (...args: readonly unknown[]): Promise<never> => {
-      if (confirm !== undefined && CONFIRMED.has(name)) await confirm();
+      if (confirm !== undefined && CALLS_NEEDING_LEADERSHIP.has(name)) await confirm();
       signal.throwIfAborted();
       return (await child.call(name, args).catch((error: Error & { code?: string }) => {
         throw error.code === 'damaged' ? new BackupError('damaged', error.message) : error;

@@ -4,7 +4,7 @@
  * names further content, such as the parts of a multipart upload.
  */
 
-import { storePath } from '../../../base/files/data-files.ts';
+import { databasePath } from '../../../base/files/data-files.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
 import type { openDiskMap } from '../../platform/database/sqlite/loader.ts';
@@ -29,23 +29,23 @@ export interface RequiredRef extends FileRef {
 /** The content that has yet to be restored. The map's keys begin with `file`, `range` or `list`. */
 export type RequiredContent = ReturnType<typeof openDiskMap<RequiredRef>>;
 
-function want(wanted: RequiredContent, ref: FileRef, row: string): void {
+function addRequiredContent(wanted: RequiredContent, ref: FileRef, row: string): void {
   const place = `${ref.path} ${offsetOf(ref)}`;
   wanted.set(`${ref.range === 'whole' ? 'file' : 'range'} ${place}`, { ...ref, row });
   if (ref.isList) wanted.set(`list ${place}`, { ...ref, row });
 }
 
 /** Adds all content that the rows of a data folder refer to. */
-export async function findWanted(
+export async function collectRequiredContent(
   wanted: RequiredContent,
   data: string,
   tables: readonly Table<object>[],
 ): Promise<void> {
-  using rows = openUnverifiedRows(storePath(data));
+  using rows = openUnverifiedRows(databasePath(data));
   for (const table of tables) {
     if (table.files === 'none') continue;
     for await (const { id, value } of scanAll(rows, table, ''))
-      for (const ref of table.files.of(value)) want(wanted, ref, `${table.name} ${id}`);
+      for (const ref of table.files.of(value)) addRequiredContent(wanted, ref, `${table.name} ${id}`);
   }
 }
 
@@ -93,7 +93,7 @@ export async function restoreContent(
     const key = `list ${head[1]} ${head[2]}`;
     const list = wanted.take(key);
     if (list === undefined) continue;
-    if (isListOf(list, head[3])) for (const ref of head[3]) want(wanted, ref, list.row);
+    if (isListOf(list, head[3])) for (const ref of head[3]) addRequiredContent(wanted, ref, list.row);
     else if (isIntact) throw damagedFile(`the list of ${list.row}`);
     else wanted.set(key, list);
   }

@@ -22,7 +22,7 @@ import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { nodePath, pendingRestorePath, storePath } from '../../../base/files/data-files.ts';
+import { databasePath, nodePath, pendingRestorePath } from '../../../base/files/data-files.ts';
 import { openDataFolder } from '../../../base/files/data-folder.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
@@ -55,7 +55,7 @@ import { captureTable } from '../volumes/capture.ts';
 import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
 import { applyPlan, saveLaterCalls } from './apply-plan.ts';
 import type { RequiredContent, RequiredRef } from './content.ts';
-import { findWanted, restoreContent } from './content.ts';
+import { collectRequiredContent, restoreContent } from './content.ts';
 import { lockPartialFolder, partialFolder } from './partial-folder.ts';
 import type { PendingRestore } from './pending-restore.ts';
 import { restoreProof } from './pending-restore.ts';
@@ -255,7 +255,7 @@ async function restoreRecoveryPoint(
   const warnings = snapshotWarnings(plan.snapshot.summary);
   const losses = [...plan.damage, ...plan.otherDamage, ...warnings, ...staleClusters.map(staleClusterText)];
   options.chosen?.(point.time, losses);
-  using store = openStoreLoader(storePath(files.folder));
+  using store = openStoreLoader(databasePath(files.folder));
   if (point.schema > store.schema)
     throw new BackupError(
       'newer',
@@ -273,7 +273,7 @@ async function restoreRecoveryPoint(
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
   // The table of captures (the backed-up states of volumes) is left out, because `restoreVolumes` reads their
   // files itself.
-  await findWanted(
+  await collectRequiredContent(
     wanted,
     files.folder,
     selection?.tables ?? tables.filter(({ name }) => name !== captureTable.name),
@@ -360,7 +360,7 @@ async function restoreRecoveryPoint(
 
 function addDamagedRows(folder: string, rows: readonly Row[], { position }: RecoveryPoint): void {
   if (rows.length === 0) return;
-  using store = openStoreLoader(storePath(folder));
+  using store = openStoreLoader(databasePath(folder));
   for (const row of rows) store.put(row);
   store.finish(position);
 }
@@ -375,13 +375,13 @@ const nameRows = (rows: readonly Row[]): readonly string[] => [
 ];
 
 async function findCustodians(folder: string): Promise<Pick<PendingRestore, 'custodians'>> {
-  using rows = openUnverifiedRows(storePath(folder));
+  using rows = openUnverifiedRows(databasePath(folder));
   const people = (await rows.get(rulesTable, RULES_ROW))?.value.rules.people;
   return people ? { custodians: people.map(({ name }) => name) } : {};
 }
 
 function readSealedPoint(folder: string, { seal: generation = 1, time }: RecoveryPoint): SealedRecoveryPoint {
-  using db = openReadOnly(storePath(folder), false);
+  using db = openReadOnly(databasePath(folder), false);
   const row = new Reads(db).get(domainRow.table, domainRow.id);
   return { generation, time, domainState: row === undefined ? new Uint8Array() : decodeState(row).blob };
 }

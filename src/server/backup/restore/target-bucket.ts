@@ -5,7 +5,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { storePath } from '../../../base/files/data-files.ts';
+import { databasePath } from '../../../base/files/data-files.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { Row } from '../../platform/database/contract.ts';
@@ -125,7 +125,7 @@ export class TargetBucket implements Disposable {
  * no backup. The server verifies their MACs later.
  */
 export function readClaim(data: string): readonly Row[] {
-  using database = openReadOnly(storePath(data), true);
+  using database = openReadOnly(databasePath(data), true);
   const select = database.prepare('SELECT tbl AS "table", id, version, content, mac FROM row WHERE tbl = ?');
   return select.all(claimTable.name) as unknown as readonly Row[];
 }

@@ -6,7 +6,7 @@
  */
 
 import { rm } from 'node:fs/promises';
-import { storePath, TILES_FOLDER } from '../../../base/files/data-files.ts';
+import { databasePath, TILES_FOLDER } from '../../../base/files/data-files.ts';
 import { moveBundles } from '../../log-tree/tree/bundle-store.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
 import { lastRestore, loadRows } from '../../platform/database/postgres/loader.ts';
@@ -33,7 +33,7 @@ export async function requireNoLocalData(
   const [cluster] = [...clusters.filter(({ remote }) => remote === undefined), ...staleClusters];
   if (cluster)
     throw refuse(`HSMs of the server's own machine (${cluster.clusterId})`, remove('those clusters'));
-  using rows = openUnverifiedRows(storePath(folder));
+  using rows = openUnverifiedRows(databasePath(folder));
   const [disk] = await listDisks(rows);
   if (disk && !hasVolumeFolder && !(await hasVolumeHost(rows)))
     throw refuse(`volumes or snapshots (${disk.id})`, 'Name a folder for a volume host with --volume-data');
@@ -55,7 +55,7 @@ export async function requireNoLocalData(
 export async function moveRows(folder: string, database: Database, { id }: PendingRestore): Promise<void> {
   await using closing = new AsyncDisposableStack();
   closing.defer(() => removeRows(folder));
-  const store = closing.adopt(await openSqliteStore(storePath(folder)), (open) => open.close());
+  const store = closing.adopt(await openSqliteStore(databasePath(folder)), (open) => open.close());
   await moveBundles(folder, database);
   await loadRows(
     database,
@@ -65,7 +65,7 @@ export async function moveRows(folder: string, database: Database, { id }: Pendi
 }
 
 async function removeRows(folder: string): Promise<void> {
-  for (const suffix of ['', '-wal', '-shm']) await rm(storePath(folder) + suffix, { force: true });
+  for (const suffix of ['', '-wal', '-shm']) await rm(databasePath(folder) + suffix, { force: true });
 }
 
 /**

@@ -22,7 +22,7 @@ import { listDisks, mayReplaceHost, replaceHost } from '../../services/ec2/index
 import { accessThrough, type RepositoryPlace, repositoryProcess } from '../repository/access.ts';
 import { requireRepository } from '../repository/repository.ts';
 import { listCaptures } from './captures.ts';
-import { fillHost, settle } from './restore.ts';
+import { fillHost, reconcileDiskRows } from './restore.ts';
 
 interface ReplacementParts {
   readonly rows: Rows;
@@ -50,7 +50,7 @@ async function adopt(parts: ReplacementParts, term: Term, id: string, host: Volu
   await retryConflicts(async () => {
     const change = joinChanges(
       await replaceHost(rows, id, events.clock.now()),
-      await settle(rows, async (image) => images.has(image), events.clock.now()),
+      await reconcileDiskRows(rows, async (image) => images.has(image), events.clock.now()),
     );
     const event = encodeServerEvent(events, 'VolumeHostReplaced', { host: id, losses: losses.length });
     await commitWithEvent(events, event, () => rows.commit({ ...change, event }));

@@ -5,7 +5,7 @@
 
 import { hash } from 'node:crypto';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import { storePath } from '../../../base/files/data-files.ts';
+import { databasePath } from '../../../base/files/data-files.ts';
 import type { VolumeCalls, VolumeClient } from '../../../keys/volume-host/client.ts';
 import type { VolumeError } from '../../../keys/volume-host/errors.ts';
 import type { Writer } from '../../../keys/volume-host/messages.ts';
@@ -71,7 +71,7 @@ export async function restoreVolumes(
   target: string,
   isNewest: () => Promise<boolean>,
 ): Promise<RestoredVolumes> {
-  using rows = openUnverifiedRows(storePath(data));
+  using rows = openUnverifiedRows(databasePath(data));
   if (!(await listDisks(rows)).some(mayHaveContent))
     return { volumeTimes: {}, losses: [], uncaptured: [], images: [], incomplete: [] };
   const { openLocalVolumes } = await import('../../../keys/volume-host/local.ts');
@@ -131,7 +131,7 @@ export async function fillHost(
 }
 
 export async function hasDisks(data: string): Promise<boolean> {
-  using rows = openUnverifiedRows(storePath(data));
+  using rows = openUnverifiedRows(databasePath(data));
   return (await listDisks(rows)).length > 0;
 }
 
@@ -243,7 +243,7 @@ export async function settleVolumes(
       () => true,
       (error: VolumeError) => (error.code === 'not-found' ? false : Promise.reject(error)),
     );
-  return [await replaceHost(rows, '', now), ...(await settle(rows, exists, now))];
+  return [await replaceHost(rows, '', now), ...(await reconcileDiskRows(rows, exists, now))];
 }
 
 /**
@@ -264,7 +264,7 @@ export async function settleHostedVolumes(
     ...(volumeHost
       ? [await replaceHost(rows, volumeHost.id, now)]
       : complete.map((disk) => scheduleFor('check-image', disk, now))),
-    ...(await settle(rows, async (id) => images.has(id), now)),
+    ...(await reconcileDiskRows(rows, async (id) => images.has(id), now)),
   ];
 }
 
@@ -272,7 +272,7 @@ export async function settleHostedVolumes(
  * Returns the changes that detach all volumes, mark disks without an image as failed, and delete captures
  * without an image.
  */
-export async function settle(
+export async function reconcileDiskRows(
   rows: Rows,
   exists: (id: string) => Promise<boolean>,
   now: number,

@@ -24,11 +24,11 @@ import type { KnownSnapshot } from './prune.ts';
 import { listSnapshots, listSnapshotsOfEarlierSeals, type Pruner, requireSoleWriter } from './prune.ts';
 import {
   ALLOW_INCOMPLETE,
-  lacking,
+  describeSnapshotLoss,
   needsAllPoints,
   noCompletePoint,
   nothingPruned,
-  REFUSED,
+  ROWS_CONTRADICT_LOG,
   requireCurrentRows,
   requireIntactDatabase,
 } from './prune-errors.ts';
@@ -222,16 +222,16 @@ async function replaceLastComplete(parts: MaintenanceParts, writePoint: WritePoi
 async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsIncomplete: boolean) {
   const { source, state, reserve } = parts;
   requireIntactDatabase(source);
-  if (source.hasRefusedRows() && !allowsIncomplete) throw nothingPruned(REFUSED);
+  if (source.hasRefusedRows() && !allowsIncomplete) throw nothingPruned(ROWS_CONTRADICT_LOG);
   const last = state.snapshots.at(-1);
   let unread = await renewSnapshot(parts, writePoint, allowsIncomplete);
   requireIntactDatabase(source);
-  if (source.hasRefusedRows() && !allowsIncomplete) throw nothingPruned(REFUSED);
+  if (source.hasRefusedRows() && !allowsIncomplete) throw nothingPruned(ROWS_CONTRADICT_LOG);
   if (!allowsIncomplete && (await makeSpaceForNewest(parts)))
     unread = await replaceLastComplete(parts, writePoint);
   const newest = state.snapshots.at(-1);
   if (newest === undefined || newest.id === last?.id || (newest.lost !== 0 && !allowsIncomplete))
-    throw nothingPruned(lacking(newest));
+    throw nothingPruned(describeSnapshotLoss(newest));
   if (newest.skipped && !allowsIncomplete)
     throw new BackupError(
       'damaged',

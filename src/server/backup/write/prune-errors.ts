@@ -10,7 +10,7 @@ import type { BackupSource } from './source.ts';
 
 export const ALLOW_INCOMPLETE = 'lockholm backup prune --now --allow-incomplete';
 
-export const REFUSED = 'rows contradict the audit log';
+export const ROWS_CONTRADICT_LOG = 'rows contradict the audit log';
 const CORRUPT = 'the database is corrupt';
 const ROWS_MISSING =
   'rows were missing from the database at the newest snapshot (unless that is resolved already, follow ' +
@@ -29,11 +29,11 @@ interface PruningState {
 export function whyPruningStopped({ source, state }: PruningState): string | undefined {
   const newest = state.snapshots.at(-1);
   if (source.store.damage() !== undefined) return CORRUPT;
-  if (source.hasRefusedRows()) return REFUSED;
+  if (source.hasRefusedRows()) return ROWS_CONTRADICT_LOG;
   // Leave out the names of objects, because the text goes into an alert whose readers may not be allowed to
   // see them.
   const lostRows = newest?.lostRows?.filter((row) => !/^(?:object|upload)/.test(row)) ?? [];
-  return (newest?.lost ?? 0) > 0 ? lacking({ ...newest, lostRows }) : state.obstacle?.reason;
+  return (newest?.lost ?? 0) > 0 ? describeSnapshotLoss({ ...newest, lostRows }) : state.obstacle?.reason;
 }
 
 /**
@@ -76,13 +76,15 @@ export async function requireCurrentRows(
   source: Pick<BackupSource, 'compareRows' | 'hasRefusedRows'>,
 ): Promise<void> {
   await source.compareRows();
-  if (source.hasRefusedRows()) throw nothingPruned(REFUSED);
+  if (source.hasRefusedRows()) throw nothingPruned(ROWS_CONTRADICT_LOG);
 }
 
 const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string =>
   lostRows?.length ? ` (${printable(lostRows.join(', '))})` : '';
 
-export const lacking = (snapshot: Pick<KnownSnapshot, 'lostRows' | 'isVerified'> | undefined): string =>
+export const describeSnapshotLoss = (
+  snapshot: Pick<KnownSnapshot, 'lostRows' | 'isVerified'> | undefined,
+): string =>
   snapshot?.isVerified === false
     ? ROWS_MISSING
     : `the newest snapshot lacks content that is lost or damaged${examplesOf(snapshot)}`;
@@ -101,7 +103,7 @@ export const nothingPruned = (reason: string): BackupError =>
 export function noCompletePoint(newest: KnownSnapshot | undefined): BackupError {
   const reason = newest?.skipped
     ? 'the new snapshot still does not fit. Add space'
-    : `${lacking(newest)}. Run lockholm admin scrub, which names all damage, and repairs what it can`;
+    : `${describeSnapshotLoss(newest)}. Run lockholm admin scrub, which names all damage, and repairs what it can`;
   return new BackupError(
     'damaged',
     `overwritten and deleted content was removed to make space, and no recovery point is complete now: ${reason}`,

@@ -36,7 +36,7 @@ const ROTATE = [
  * Returns the remediation after which a key host protects newly created key material. Its `steps` are empty
  * if that is already the case.
  */
-export function keyHostSteps(machine: Machine, people: People) {
+export function keyHostRemediation(machine: Machine, people: People) {
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const isMoved = seals.every(({ isOnKeyHost }) => isOnKeyHost);
   const hosts = presentKeyHosts(machine);

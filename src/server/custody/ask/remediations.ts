@@ -39,9 +39,9 @@ import { optionNamed, type Way, ways } from '../simulate/encryption-options.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../simulate/what-if.ts';
 import { MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../text/seal-steps.ts';
 import { backupSteps } from './backup-steps.ts';
-import { keyHostSteps } from './key-host-remediation.ts';
+import { keyHostRemediation } from './key-host-remediation.ts';
 import { quorumAdvice } from './quorum-advice.ts';
-import { closeSeal, separateFiles } from './seal-remediation.ts';
+import { sealRemediation, separateFiles } from './seal-remediation.ts';
 
 export interface Remediation {
   readonly what: string;
@@ -127,7 +127,7 @@ export function remediationsInPlace(situation: Situation): readonly Remediation[
   };
   // No change to how the server is unsealed stops an attacker who has stolen the pre-shared key of a key
   // host.
-  const seal = machine.seal.isOnKeyHost ? [] : [closeSeal(machine, people, facts)];
+  const seal = machine.seal.isOnKeyHost ? [] : [sealRemediation(machine, people, facts)];
   const byOperator = [moveCredentials(situation), ...seal, ...separateFiles(facts), ...turnOnTls(facts)];
   return [
     ...removeCopies(situation),
@@ -193,7 +193,7 @@ export function requireQuorum({ collected }: Situation): readonly Remediation[] 
  * to a reader who can configure the server.
  */
 export function useKeyHost({ machine, people, audience }: Situation): readonly Remediation[] {
-  const advice = keyHostSteps(machine, people);
+  const advice = keyHostRemediation(machine, people);
   const changeSubject = (found: FoundSubject) => ({
     ...found,
     supposed: { ...found.supposed, hasKeyHost: true },

@@ -9,7 +9,7 @@ import { basename } from 'node:path';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { CLEAR, type Fact, factsOfKind, OPERATOR } from '../../../custody/facts.ts';
 import { DATA_FOLDER, SEAL, SLOT_HOLDERS } from '../../../custody/names.ts';
-import { isFromFilesTogether } from '../collect/copies/colocated-files.ts';
+import { isFromColocatedFiles } from '../collect/copies/colocated-files.ts';
 import { isQuorum, slotHolderFacts } from '../collect/machines/machine.ts';
 import { machinesOf } from '../collect/machines/nodes.ts';
 import type { People } from '../collect/parties/people.ts';
@@ -24,7 +24,7 @@ const OR_ANOTHER_MACHINE =
   'To need another machine instead: docs/deployment/seal-and-auto-unseal.md#auto-unseal-with-aws-kms-or-another-kms.';
 
 /** Returns the remediation after which no machine of the server can unseal by itself. */
-export function closeSeal(machine: Machine, people: People, facts: readonly Fact[]) {
+export function sealRemediation(machine: Machine, people: People, facts: readonly Fact[]) {
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const slots = [...new Set(seals.flatMap(({ slots: own = ['file'] }) => own))];
   const isRemote =
@@ -74,7 +74,7 @@ function declareHolders(people: People): readonly string[] {
  * backup.
  */
 export function separateFiles(facts: readonly Fact[]) {
-  const together = facts.filter(isFromFilesTogether);
+  const together = facts.filter(isFromColocatedFiles);
   const hasSeal = together.some(({ fact }) => fact === 'stored');
   const isOnlyBackups = factsOfKind(together, 'stored').every(({ place }) => place !== DATA_FOLDER);
   if (together.length === 0) return [];
@@ -88,7 +88,7 @@ export function separateFiles(facts: readonly Fact[]) {
         'Give the backup a disk or a provider of its own, with no data folder, seal, recovery folder, key or password. Keep those out of the data folder too, and change the settings that name them.',
         'Erase what is left at the old paths. Whoever has a copy from before keeps it.',
       ],
-      changeFacts: (before: readonly Fact[]) => before.filter((fact) => !isFromFilesTogether(fact)),
+      changeFacts: (before: readonly Fact[]) => before.filter((fact) => !isFromColocatedFiles(fact)),
     },
   ];
 }

@@ -163,13 +163,13 @@ export class Collector {
     const complete = await withDependentFacts(guarded, context);
     // 5. Apply the declared deployment. This comes last, because all parties inherit their jurisdictions from
     // it.
-    const facts = await applySetUp(complete, context, ofCopies);
+    const facts = await applyDeclaredDeployment(complete, context, ofCopies);
     return withNotes(facts, context);
   }
 }
 
 /** Applies the declared deployment. The facts about copies are added first, because they can add parties. */
-async function applySetUp(
+async function applyDeclaredDeployment(
   facts: readonly Fact[],
   context: SubjectContext,
   ofCopies: FactsOfCopies | undefined,

@@ -81,10 +81,10 @@ function isNameWithRole({ id, kind }: Actor, name: string): boolean {
   return role !== undefined && kindsCalled(normalizeName(role)).includes(kind);
 }
 
-type Named = Pick<FoundActors, 'actors' | 'notes'>;
+type ActorsWithNotes = Pick<FoundActors, 'actors' | 'notes'>;
 
 /** Finds the actors that are not parties in the facts, such as governments and `anybody`. */
-function otherActors(judged: Evaluation, who: string): Named {
+function otherActors(judged: Evaluation, who: string): ActorsWithNotes {
   const name = normalizeName(who);
   const kinds = kindsCalled(name);
   const law = jurisdictionIn(name);
@@ -105,7 +105,7 @@ const outsider = (id: string): Actor => ({ id, kind: id, parties: [], isOperator
  * Returns the providers of the machines. If the machines belong to their administrators, returns a hosting
  * provider without any access.
  */
-function declaredProviders({ world, parties }: Evaluation, all: readonly Actor[]): Named {
+function declaredProviders({ world, parties }: Evaluation, all: readonly Actor[]): ActorsWithNotes {
   const others = world
     .each('provider')
     .filter(({ party }) => !['root', TENANT].includes(parties.kind(party)));
@@ -160,7 +160,7 @@ function jurisdictionIn(name: string): string | undefined {
  * Returns the governments that were asked about. Throws SubjectError for an unknown jurisdiction, because a
  * misspelled one must not yield "No".
  */
-function governments(judged: Evaluation, asked: string): Named {
+function governments(judged: Evaluation, asked: string): ActorsWithNotes {
   const law = asked === UNDECLARED_JURISDICTION ? asked : parseJurisdiction(asked);
   if (law === undefined && asked !== '') throw new SubjectError(unknownJurisdiction(asked));
   const laws = law === undefined ? [...declaredJurisdictions(judged.world), UNDECLARED_JURISDICTION] : [law];

@@ -47,7 +47,7 @@ export interface Protection {
 }
 
 /** The bucket and the key whose policies apply to the objects, in addition to a principal's own policies. */
-export interface Setting {
+export interface BucketAndKey {
   readonly bucket: Gate;
   readonly key: Protection;
 }
@@ -110,7 +110,7 @@ export class AccessCheck {
    * Returns what a principal may do. `isNew` means that uploads get the key as the bucket's default, and so
    * not by an alias.
    */
-  accessOf(node: PrincipalNode, { bucket, key }: Setting, isNew: boolean): Access {
+  accessOf(node: PrincipalNode, { bucket, key }: BucketAndKey, isNew: boolean): Access {
     const callers = this.#callersOf(node);
     const access = new Map<Action, readonly string[]>();
     for (const action of this.#scope.affectsWriters ? ACTIONS : needs.read) {
@@ -127,7 +127,7 @@ export class AccessCheck {
    * Returns whether the principal may use the current key only if a condition holds, such as that of an Allow
    * or a grant. Conditions of a Deny do not count.
    */
-  hasConditionalAllow(node: PrincipalNode, setting: Setting): boolean {
+  hasConditionalAllow(node: PrincipalNode, setting: BucketAndKey): boolean {
     const { federated: _, own, ...rest } = node;
     const callers = this.#callersOf(node);
     const itself = { ...rest, callers, ...(own && { own }) };

@@ -17,7 +17,7 @@ import {
   unlockName,
 } from '../../../custody/names.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
-import { isFromFilesTogether } from '../collect/copies/colocated-files.ts';
+import { isFromColocatedFiles } from '../collect/copies/colocated-files.ts';
 import { THIEF } from '../collect/machines/stolen-machine.ts';
 import { diskStates, type SubjectReport } from '../model/report.ts';
 import { joinWords, namesOf, partyText } from '../text/party-names.ts';
@@ -140,7 +140,7 @@ const checks: readonly Check[] = [
     actor: () => BACKUP_THIEF,
     find: (subject) =>
       when(
-        subject.facts.some(isFromFilesTogether) && readers(subject).includes(BACKUP_THIEF),
+        subject.facts.some(isFromColocatedFiles) && readers(subject).includes(BACKUP_THIEF),
         'the disk of a backup also has all that is needed to read',
       ),
   },

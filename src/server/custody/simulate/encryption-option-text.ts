@@ -129,7 +129,7 @@ export function describeOption(id: WayId, audience: Audience): OptionText {
 function ownHsmSteps(audience: Audience): readonly string[] {
   return [
     'Install Lockholm on a machine of yours that is not the server’s. HSM_ADDRESS is its IP address.',
-    ...(audience.needsOperator ? ADMIT_TENANT : admitOwnMachine(audience)),
+    ...(audience.needsOperator ? TENANT_CONNECTION_STEPS : operatorConnectionSteps(audience)),
     'On that machine: lockholm init --as tenant-hsm-host --profile PROFILE --provider nobody',
     'On that machine: lockholm key-store create NEW_STORE --profile PROFILE',
     'Move the folder lockholm-secrets off that machine, keep two copies, and record that with the command that was printed.',
@@ -138,13 +138,13 @@ function ownHsmSteps(audience: Audience): readonly string[] {
 }
 
 /** The steps that let a tenant's HSM machine connect to the server. They need the operator's help. */
-const ADMIT_TENANT = [
+const TENANT_CONNECTION_STEPS = [
   'Ask the operator to add HSM_ADDRESS to the setting hsm-allow-list.',
   'Copy your AWS profile, PROFILE, to that machine. It needs an address of the server with HTTPS.',
 ];
 
 /** Returns the same steps for a reader who can configure the server. */
-const admitOwnMachine = ({ account, isReachable }: Audience): readonly string[] => [
+const operatorConnectionSteps = ({ account, isReachable }: Audience): readonly string[] => [
   isReachable
     ? 'Add HSM_ADDRESS to the server’s setting hsm-allow-list, and reload its settings.'
     : 'Restart the server so that the two can reach each other, with: --listen SERVER_ADDRESS:4566 --tls auto --hsm-allow-list HSM_ADDRESS',

@@ -25,8 +25,12 @@ import {
   regionsOf,
   usableMaterialId,
 } from '../../services/kms/index.ts';
-import { canRotateAway, findExternalPermissions, ownSignIn } from '../../services/lockholm/index.ts';
-import { exposureOf, uploadTable } from '../../services/s3/index.ts';
+import {
+  canRotateStolenMaterial,
+  findExternalPermissions,
+  ownSignIn,
+} from '../../services/lockholm/index.ts';
+import { uploadKeyExposure, uploadTable } from '../../services/s3/index.ts';
 import { listProxies, proxyArn } from '../../services/xks/index.ts';
 import { materialsIn } from '../collect/copies/objects.ts';
 import { ignoreUnknownContent } from '../collect/copies/tallied-rows.ts';
@@ -185,7 +189,7 @@ function keyRemediation({ theft }: Stolen, key: KeyRecord): Pick<TheftItem, 'Why
   if (key.manager === 'AWS')
     return { Why: 'The server has not renewed it yet.', Steps: ['lockholm status --check'] };
   const { primary } = regionsOf(key);
-  if (canRotateAway(theft, key))
+  if (canRotateStolenMaterial(theft, key))
     return {
       Why: 'The thief has its current material.',
       Steps: [sh`lockholm key rotate ${key.id} --region ${primary}`],
@@ -229,7 +233,7 @@ async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
 
 async function hasStolenUpload({ rows, stolen, account }: Scope, bucket: string): Promise<boolean> {
   for await (const { value } of scanAll(rows, uploadTable, `${bucket}/`)) {
-    const { since, accounts } = exposureOf(value, account);
+    const { since, accounts } = uploadKeyExposure(value, account);
     if (accounts.filter(stolen.isKnown).some((id) => since < stolen.accessEnded(id))) return true;
   }
   return false;
@@ -238,7 +242,7 @@ async function hasStolenUpload({ rows, stolen, account }: Scope, bucket: string)
 const needsOtherKey = async (stolen: Stolen, key: KeyHistory): Promise<boolean> =>
   key.record?.manager === 'CUSTOMER' &&
   (await hasStolenCurrentMaterial(stolen, key)) &&
-  !canRotateAway(stolen.theft, key.record);
+  !canRotateStolenMaterial(stolen.theft, key.record);
 
 async function* volumes(scope: Scope): AsyncGenerator<TheftItem> {
   const { rows, disks, stolen, account } = scope;

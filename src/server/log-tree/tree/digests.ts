@@ -11,7 +11,7 @@ import {
   ACCOUNT_DIGEST,
   type AccountDigest,
   digestHash,
-  type JournalState,
+  type LoggedServerState,
 } from '../../../verify/log/account-digest.ts';
 import { leafHash } from '../../../verify/log/entry.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
@@ -63,7 +63,7 @@ export async function recordExpiry(
 async function readJournalState(
   { journal, rows, treeRows }: TreeParts,
   record: TreeRecord,
-): Promise<JournalState> {
+): Promise<LoggedServerState> {
   // Read `first` before the record of the expiry, because that record is written before `first` moves.
   const first = Math.max(record.first, journal.first);
   const [expiry] = await treeRows.getTogether([[expiryTable, EXPIRY_ROW]]);

@@ -31,7 +31,7 @@ function render({ endpoint, region, caBundle }: ClientConfig): string {
 }
 
 /** Whether the file is still as Lockholm wrote it. */
-const isOurs = (text: string): boolean => {
+const isUneditedConfig = (text: string): boolean => {
   const first = FIRST_LINE.exec(text);
   return first !== null && digest(text.slice(first[0].length)) === first[1];
 };
@@ -50,7 +50,7 @@ export async function keepClientConfig(config: ClientConfig): Promise<void> {
 }
 
 async function update(config: ClientConfig, text: string): Promise<void> {
-  if (isOurs(text)) {
+  if (isUneditedConfig(text)) {
     if (text !== render(config)) await write(config);
   } else if (!text.includes(config.endpoint)) {
     config.log.warn('the config file for AWS clients was edited and does not name this endpoint', {

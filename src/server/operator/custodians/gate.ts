@@ -107,7 +107,7 @@ export function enforceApproval(
     run(given, call) {
       const { Approval, ...input } = given as JsonObject;
       if (typeof Approval !== 'string')
-        return covered ? runAlone(covered, input, call) : operation.run(input, call, null);
+        return covered ? runWithoutApproval(covered, input, call) : operation.run(input, call, null);
       // Refuse an approval for an operation that needs none. Otherwise a forged request could make `lockholm
       // custodians run` call any operation, under a harmless description.
       if (!covered) throw refused(`${operation.name} is not run from a request.`);
@@ -142,7 +142,11 @@ function withTenantLog(operation: OperatorOperation, rows: Rows): OperatorOperat
  * Runs a covered operation that has no approval. That is allowed only if the call is exempt, or if the server
  * has no custodians.
  */
-async function runAlone(covered: CoveredOperation, input: JsonObject, call: OperatorCall): Promise<unknown> {
+async function runWithoutApproval(
+  covered: CoveredOperation,
+  input: JsonObject,
+  call: OperatorCall,
+): Promise<unknown> {
   const { operation, coverage } = covered;
   if (coverage.isExempt?.(input)) return operation.run(input, call, null);
   const stored = await loadRules(covered);

@@ -23,7 +23,7 @@ import { recordHeldSettings } from './held-settings.ts';
 import type { CustodianParts } from './parts.ts';
 
 /** The settings that need approval. */
-const guarded = settingRows.filter(({ needsApproval }) => needsApproval);
+const settingsNeedingApproval = settingRows.filter(({ needsApproval }) => needsApproval);
 /**
  * The setting that names the file of root certificates for enclave attestation. The custodians approve the
  * file's content, not its path.
@@ -67,7 +67,10 @@ export async function openCustodians(
     sealedRules: () => domain.inForce.rulesSerial,
     givenSettings: () =>
       Object.fromEntries(
-        guarded.map(({ storedKey: key, name }) => [key, key === ROOTS ? rootsHash : live.given[name]]),
+        settingsNeedingApproval.map(({ storedKey: key, name }) => [
+          key,
+          key === ROOTS ? rootsHash : live.given[name],
+        ]),
       ) as JsonObject,
     async adoptRules() {
       const serial = await applyApproved();
@@ -94,7 +97,7 @@ export async function openCustodians(
         ...signed,
       };
       approved = settings;
-      const fixed = guarded.filter(({ storedKey: key }) => key !== ROOTS && key in settings);
+      const fixed = settingsNeedingApproval.filter(({ storedKey: key }) => key !== ROOTS && key in settings);
       live.override(Object.fromEntries(fixed.map(({ storedKey: key, name }) => [name, settings[key]])));
       return serial;
     });

@@ -48,7 +48,7 @@ export async function machineOf(
     listensBeyondHost: !isLoopback(listenHost),
     seal: state.KeyHost
       ? sealOnKeyHost(state, names, isLeft('seal'))
-      : await weakestSlot(isLeft('seal') ? withRecoveryCopy(state) : state, data),
+      : await describeLocalSeal(isLeft('seal') ? withRecoveryCopy(state) : state, data),
     accessKeysInFolder: accessKeys.flat(),
     ...(isLeft('credentials') && { hasRecoveryKey: true }),
   };
@@ -84,7 +84,7 @@ function withRecoveryCopy(state: SealState): SealState {
 const unsealsAutomatically = ({ Kind }: { readonly Kind: string }): boolean => Kind !== 'quorum';
 
 /** Describes how the seal, and any copy of it on this machine, can be unsealed. */
-async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
+async function describeLocalSeal(state: SealState, data: string): Promise<Machine['seal']> {
   const found = await Promise.all(
     [state, ...otherSeals(state)].map(({ Path }) => Path === RECOVERY_COPY || canOpen(Path)),
   );

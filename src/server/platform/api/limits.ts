@@ -22,7 +22,7 @@ export class QuotaError extends CodedError<'limit' | 'full'> {
  * The default limit on an account's HSMs if the server has several accounts. It is AWS's quota for two
  * Regions.
  */
-const DEFAULT_PROCESSES = 12;
+const DEFAULT_HSM_LIMIT = 12;
 
 /** An account's limits and usage, and the server's free space. */
 export interface QuotaState {
@@ -52,7 +52,7 @@ export interface Limits {
 
 /** Returns the limits that the operator has set, or else the defaults. */
 export function limitsOf({ account, isAlone }: Pick<QuotaState, 'account' | 'isAlone'>): Limits {
-  const { storageLimit = isAlone ? null : 'share', hsmLimit = isAlone ? null : DEFAULT_PROCESSES } =
+  const { storageLimit = isAlone ? null : 'share', hsmLimit = isAlone ? null : DEFAULT_HSM_LIMIT } =
     account ?? {};
   return { bytes: storageLimit ?? Number.POSITIVE_INFINITY, processes: hsmLimit ?? Number.POSITIVE_INFINITY };
 }

@@ -37,7 +37,7 @@ import { requestContext, ValueIsPending } from './request-context.ts';
  */
 const MAX_ALLOWANCES = 16;
 /** The initial state of `loadedValues`: no condition value has been loaded yet. */
-const NOTHING_READ: ReadonlyMap<string, ConditionValues> = new Map();
+const NO_LOADED_VALUES: ReadonlyMap<string, ConditionValues> = new Map();
 
 const lowerCaseAction = memoize(MIB, lowerCase);
 
@@ -79,7 +79,7 @@ export class PolicyAuthorizer implements Authorizer {
     call: Call<never>,
     target: Target,
     permissions: Permissions,
-    loadedValues: ReadonlyMap<string, ConditionValues> = NOTHING_READ,
+    loadedValues: ReadonlyMap<string, ConditionValues> = NO_LOADED_VALUES,
     grant?: GrantMatch | 'none',
   ): void | Promise<void> {
     const request: AccessRequest = {

@@ -5,34 +5,34 @@
 import { createSecretKey } from 'node:crypto';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { Row } from './contract.ts';
-import type { LogAuthenticator, MacFacts } from './rows-contract.ts';
+import type { LogAuthenticator, MacInput } from './rows-contract.ts';
 
 /** The maximum number of rows in one message. */
-const ROWS = 500;
+const MAX_BATCH_ROWS = 500;
 /**
  * The maximum size of the rows in one message, which is half the maximum frame size. A larger row is sent in
  * a message of its own.
  */
-const BYTES = 512 * 1024;
+const MAX_BATCH_BYTES = 512 * 1024;
 
 /**
  * Returns whether a row's version can be encoded in a message. Sending an invalid version would make the
  * whole message fail, and with it the reads of other accounts.
  */
-const canBeAuthentic = ({ version }: MacFacts): boolean => Number.isSafeInteger(version) && version >= 0;
+const canBeAuthentic = ({ version }: MacInput): boolean => Number.isSafeInteger(version) && version >= 0;
 
 /**
  * Returns an authenticator that batches the rows of one event loop turn into messages of bounded count and
  * size.
  */
 export function engineAuthenticator(engine: Engine): LogAuthenticator {
-  const macs = new RequestBatcher(async (rows: readonly MacFacts[]) => {
+  const macs = new RequestBatcher(async (rows: readonly MacInput[]) => {
     const reply = await engine.call('authenticateRows', { rows });
     // A reply is a view of a frame that is reused, so copy it.
     return reply.macs.map((mac) => Uint8Array.from(mac));
   });
   const answers = new RequestBatcher(
-    async (rows: readonly (MacFacts & Pick<Row, 'mac'>)[]) =>
+    async (rows: readonly (MacInput & Pick<Row, 'mac'>)[]) =>
       (await engine.call('verifyRows', { rows })).valid,
   );
   return {
@@ -43,7 +43,7 @@ export function engineAuthenticator(engine: Engine): LogAuthenticator {
   };
 }
 
-interface PendingQuestion<Question, Answer> {
+interface BatchedRequest<Question, Answer> {
   readonly question: Question;
   readonly resolve: (answer: Answer) => void;
   readonly reject: (error: unknown) => void;
@@ -54,7 +54,7 @@ interface PendingQuestion<Question, Answer> {
  */
 class RequestBatcher<Question extends { readonly content: Uint8Array }, Answer> {
   readonly #send: (questions: readonly Question[]) => Promise<readonly Answer[]>;
-  #waiting: PendingQuestion<Question, Answer>[] = [];
+  #waiting: BatchedRequest<Question, Answer>[] = [];
 
   constructor(send: (questions: readonly Question[]) => Promise<readonly Answer[]>) {
     this.#send = send;
@@ -75,16 +75,16 @@ class RequestBatcher<Question extends { readonly content: Uint8Array }, Answer> 
     for (let at = 0; at < waiting.length; ) {
       let size = 0;
       let end = at;
-      for (; end < waiting.length && end - at < ROWS; end += 1) {
+      for (; end < waiting.length && end - at < MAX_BATCH_ROWS; end += 1) {
         size += waiting[end]?.question.content.length ?? 0;
-        if (size > BYTES && end > at) break;
+        if (size > MAX_BATCH_BYTES && end > at) break;
       }
       void this.#ask(waiting.slice(at, end));
       at = end;
     }
   }
 
-  async #ask(batch: readonly PendingQuestion<Question, Answer>[]): Promise<void> {
+  async #ask(batch: readonly BatchedRequest<Question, Answer>[]): Promise<void> {
     try {
       const answers = await this.#send(batch.map(({ question }) => question));
       if (answers.length !== batch.length) throw new Error('the engine returned the wrong number of rows');

@@ -1,6 +1,6 @@
 /** Detects a data folder that the previous release has not upgraded, without changing any file. */
 import { existsSync } from 'node:fs';
-import { journalPath, pendingRestorePath, storePath } from '../../../base/files/data-files.ts';
+import { databasePath, journalPath, pendingRestorePath } from '../../../base/files/data-files.ts';
 import { listIfExists } from '../../../base/files/missing-files.ts';
 import { oldDataError } from './old-data.ts';
 import { openReadOnly } from './sqlite/inspect.ts';
@@ -16,7 +16,7 @@ export async function refuseOldFolder(data: string): Promise<void> {
 
 function hasOldSchema(data: string): boolean {
   try {
-    using db = openReadOnly(storePath(data), true);
+    using db = openReadOnly(databasePath(data), true);
     return isEarlierSchema(schemaOf(db));
   } catch {
     return false;

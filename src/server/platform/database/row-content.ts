@@ -6,7 +6,7 @@ import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Row } from './contract.ts';
 import type { DamagedRow } from './damage.ts';
 import { RowError } from './row-error.ts';
-import type { MacFacts, Stored } from './rows-contract.ts';
+import type { MacInput, Stored } from './rows-contract.ts';
 
 /** Returns the bytes that are stored, and that the row MAC covers. */
 export const encodeContent = (value: object): Uint8Array => Buffer.from(canonicalJson(value));
@@ -49,14 +49,14 @@ export const sizedRow = (row: Row): SizedRow => ({
   size: row.content.length,
 });
 
-type Named = Pick<MacFacts, 'table' | 'id'>;
+type Named = Pick<MacInput, 'table' | 'id'>;
 /** How many further rows the message names, so that a line of the server log stays readable. */
-const NAMED = 10;
+const MAX_NAMED_ROWS = 10;
 
 /** Returns the error for a row with an invalid MAC. `more` lists other invalid rows from the same read. */
 export function notAuthentic({ table, id }: Named, more: readonly Named[] = []): RowError {
-  const others = more.slice(0, NAMED).map((row) => `${row.table} ${row.id}`);
-  if (more.length > NAMED) others.push(`${more.length - NAMED} more`);
+  const others = more.slice(0, MAX_NAMED_ROWS).map((row) => `${row.table} ${row.id}`);
+  if (more.length > MAX_NAMED_ROWS) others.push(`${more.length - MAX_NAMED_ROWS} more`);
   return new RowError(
     `row ${table} ${id} is not authentic: it was changed or put there by something other than Lockholm, or it ` +
       'comes from another data folder. Restore the last backup, and find out who can write to the store' +

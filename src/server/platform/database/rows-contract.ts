@@ -125,16 +125,16 @@ export interface Rows {
 }
 
 /** The input of a row's MAC: docs/internals/formats/row-mac.md. */
-export interface MacFacts extends Omit<Row, 'table' | 'mac'> {
+export interface MacInput extends Omit<Row, 'table' | 'mac'> {
   readonly table: TableName | 'outbox' | `log/${string}`;
 }
 
 /** Computes and checks row MACs. A rejection means that the engine failed, not that a row is forged. */
 export interface RowAuthenticator {
   /** One MAC for each row, in order. */
-  authenticate(rows: readonly MacFacts[]): Promise<readonly Uint8Array[]>;
+  authenticate(rows: readonly MacInput[]): Promise<readonly Uint8Array[]>;
   /** Returns for each row, in order, whether its MAC is valid. */
-  verify(rows: readonly (MacFacts & Pick<Row, 'mac'>)[]): Promise<readonly boolean[]>;
+  verify(rows: readonly (MacInput & Pick<Row, 'mac'>)[]): Promise<readonly boolean[]>;
 }
 
 export interface LogAuthenticator extends RowAuthenticator {

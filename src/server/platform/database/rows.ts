@@ -56,7 +56,7 @@ const CACHE_ROWS = 16_000;
  */
 const CACHE_BYTES = 16 * 1024 * 1024;
 /** How many entries of the change feed (the list of changed rows) are read at once. */
-const FEED = 1000;
+const FEED_PAGE_SIZE = 1000;
 /**
  * Limits concurrent scans, so that some PostgreSQL connections remain for commits and reads of single rows,
  * no matter how much tenants list.
@@ -257,12 +257,12 @@ class AuthenticatedRows implements ApiProcessRows {
       for (let full = true; full; ) {
         // Ignore entries after `reached`. The store would not detect it if a failover lost such a commit and
         // reused its position.
-        const found = await this.#store.changes(this.#position, FEED);
+        const found = await this.#store.changes(this.#position, FEED_PAGE_SIZE);
         const entries = found.filter(({ position }) => BigInt(position) <= BigInt(reached));
         for (const { table, id, version } of entries) this.#tables.get(table)?.changed(id, version);
         await this.#listeners.notify(entries);
         this.#position = entries.at(-1)?.position ?? this.#position;
-        full = entries.length >= FEED;
+        full = entries.length >= FEED_PAGE_SIZE;
       }
     } catch (error) {
       if (!(error instanceof StoreError && error.code === 'pruned')) throw error;

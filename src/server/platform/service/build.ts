@@ -10,7 +10,7 @@ import { isSensitive, type Shape, type StructureShape } from '../../../base/aws/
 import type { Fields } from '../api/services.ts';
 import type { ServiceDefinition } from './definition.ts';
 import { principalOf } from './definition.ts';
-import type { Behaviour, OperationRow } from './operation.ts';
+import type { Behaviour, OperationDeclaration } from './operation.ts';
 import { TAG_MEMBERS } from './resolvers.ts';
 
 type Buildable<Deps> = Pick<
@@ -54,7 +54,7 @@ export function buildService<Deps>(
 
 function buildOperation<Deps>(
   { model, actionPrefix, errors }: Buildable<Deps>,
-  row: OperationRow<Deps>,
+  row: OperationDeclaration<Deps>,
   deps: Deps,
 ): Operation {
   const { name, readOnly, accepts } = row;
@@ -85,7 +85,7 @@ function buildOperation<Deps>(
 }
 
 function checkMembers(
-  { name, readOnly, accepts, audit }: OperationRow<unknown>,
+  { name, readOnly, accepts, audit }: OperationDeclaration<unknown>,
   { members, sensitive }: StructureShape,
 ): void {
   const accepted = accepts === 'all' ? Object.keys(members) : accepts;

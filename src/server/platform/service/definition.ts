@@ -16,7 +16,7 @@ import type { Stored } from '../database/rows-contract.ts';
 import type { FileRef, Table } from '../database/table.ts';
 import type { Effect, Effects } from './effects.ts';
 import type { InitSection } from './init/section.ts';
-import type { OperationRow } from './operation.ts';
+import type { OperationDeclaration } from './operation.ts';
 import type { Platform } from './platform.ts';
 import type { ResourceType } from './resource.ts';
 import type { Subsystem } from './subsystem.ts';
@@ -48,7 +48,7 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
   readonly errors: FaultNames & { unsupported(what: string): ServiceError };
   readonly resources: readonly ResourceType<object>[];
   /** The implemented operations. The other operations of the model fail as unsupported. */
-  readonly operations: readonly OperationRow<Deps>[];
+  readonly operations: readonly OperationDeclaration<Deps>[];
   /**
    * What each action gives its caller. The custody report counts an omitted action as control of the account.
    */

@@ -2,7 +2,7 @@
  * Classifies API actions by the access that they give their caller. The custody report uses these effects to
  * find the principals that can read data (docs/internals/decisions/custody-reach.md).
  */
-import type { OperationRow } from './operation.ts';
+import type { OperationDeclaration } from './operation.ts';
 
 export type Effect =
   /**
@@ -25,7 +25,7 @@ export type Effects = Readonly<Record<string, Effect>>;
 interface Declared {
   readonly actionPrefix: string;
   readonly effects: Effects;
-  readonly operations: readonly Pick<OperationRow<unknown>, 'name' | 'actions'>[];
+  readonly operations: readonly Pick<OperationDeclaration<unknown>, 'name' | 'actions'>[];
 }
 
 /** Returns the effects by full action name. An operation's action that has no entry counts as `account`. */

@@ -1,7 +1,4 @@
-/**
- * Defines operations whose input and output are typed by AWS's model of the service. In the names here, a
- * *row* is an operation's declaration, not a database row.
- */
+/** Defines operations whose input and output are typed by AWS's model of the service. */
 import type { Call, Operation, Resolution, Target } from '../../../base/aws/call.ts';
 import type { InputOf, Model, NameIn, OutputOf } from '../../../base/aws/shapes/operation-model.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
@@ -14,7 +11,7 @@ export type ServiceCall = Call<RowsChange>;
  * The declaration of an operation, with its types checked and erased so that all operations of a service fit
  * in one list.
  */
-export interface OperationRow<Deps, Member extends string = string> {
+export interface OperationDeclaration<Deps, Member extends string = string> {
   readonly name: string;
   readonly readOnly: boolean;
   /** The input members that the operation handles. A request with another member fails as unsupported. */
@@ -39,7 +36,7 @@ export type Behaviour = Pick<Operation<unknown, unknown, unknown, RowsChange>, '
  * An internal call: an operation and its input. The operation is a name, or the declaration of an operation
  * that clients cannot call.
  */
-export type OperationRequest = readonly [operation: string | OperationRow<unknown>, input: Fields];
+export type OperationRequest = readonly [operation: string | OperationDeclaration<unknown>, input: Fields];
 
 /**
  * Returns the targets (actions and resources) that a call must be authorised for; resolvers.ts has the common
@@ -53,8 +50,8 @@ export type Resolver<Input, Found, Deps> = (
   action: string,
 ) => MaybePromise<Resolution<() => Found> & { readonly journalled?: readonly Target[] }>;
 
-interface TypedRow<Input, Output, Found, Deps>
-  extends Omit<OperationRow<Deps, keyof Input & string>, 'name' | 'bind'> {
+interface TypedDeclaration<Input, Output, Found, Deps>
+  extends Omit<OperationDeclaration<Deps, keyof Input & string>, 'name' | 'bind'> {
   readonly on: Resolver<Input, Found, Deps>;
   run(input: Input, call: ServiceCall, found: Found, deps: Deps): MaybePromise<Output>;
 }
@@ -64,8 +61,8 @@ export const operationsOf =
   <M extends Model, Deps>() =>
   <N extends NameIn<M>, Found>(
     name: N,
-    { on, run, ...row }: TypedRow<InputOf<M, N>, OutputOf<M, N>, Found, Deps>,
-  ): OperationRow<Deps> & { readonly name: N } => ({
+    { on, run, ...row }: TypedDeclaration<InputOf<M, N>, OutputOf<M, N>, Found, Deps>,
+  ): OperationDeclaration<Deps> & { readonly name: N } => ({
     name,
     ...row,
     bind: (deps, action) => ({

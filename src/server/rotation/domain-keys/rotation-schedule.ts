@@ -23,7 +23,7 @@ export interface ScheduleParts extends EventParts {
 
 const CHECK_MS = 3_600_000;
 /** No domain key has this id, so the job skips creating a key and only finishes the earlier rotation. */
-const ROTATED = 0;
+const NO_DOMAIN_KEY = 0;
 
 /** Checks now and every hour whether a rotation is due. Returns a function that stops the checks. */
 export function startRotationSchedule(parts: ScheduleParts): () => void {
@@ -44,7 +44,7 @@ export async function beginDueRotation(parts: ScheduleParts): Promise<boolean> {
   const due = rotationDays > 0 && age >= rotationDays * DAY_MS;
   const unfinished = keys.length > 1;
   if ((!due && !unfinished) || (await rotationStatus(rows)) !== undefined) return false;
-  const change = scheduleRotation(clock.now(), unfinished ? ROTATED : currentKey);
+  const change = scheduleRotation(clock.now(), unfinished ? NO_DOMAIN_KEY : currentKey);
   const event = encodeServerEvent(parts, 'DomainKeyRotationBegun', { fromKey: currentKey, due, unfinished });
   await commitWithEvent(parts, event, (committed) => rows.commit({ ...change, event: committed }));
   return true;

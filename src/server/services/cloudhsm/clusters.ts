@@ -64,7 +64,7 @@ export class Clusters {
    * Counts clusters and HSMs. A commit that adds one MUST include `change`, which conflicts with concurrent
    * additions.
    */
-  async counted({ account, region }: AccountRegion): Promise<Counted> {
+  async counted({ account, region }: AccountRegion): Promise<ClusterCounts> {
     const id = `${account}/${region}`;
     // Read this row before the clusters, so that a commit between the two reads causes a conflict.
     const limit = await this.#rows.get(hsmLimitTable, id);
@@ -78,7 +78,7 @@ export class Clusters {
 }
 
 /** The numbers of clusters and HSMs that an account has in a Region. */
-export interface Counted {
+export interface ClusterCounts {
   readonly clusters: number;
   readonly hsms: number;
   readonly change: RowsChange;

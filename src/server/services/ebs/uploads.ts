@@ -9,7 +9,7 @@ import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts'
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import { handlersOf, schedulerOf } from '../../platform/service/jobs.ts';
-import { release, snapshotTable } from '../ec2/index.ts';
+import { scheduleRemoval, snapshotTable } from '../ec2/index.ts';
 
 /**
  * One row per uploaded block, keyed by `blockRowId`. See docs/internals/formats/volume-capture.md for the
@@ -79,7 +79,7 @@ async function endUpload(rows: Rows, upload: Upload, now: number): Promise<void>
     await rows.commit(
       joinChanges(
         snapshotTable.update(found, failed),
-        release(upload, { images: [upload.id], grants: [] }, now),
+        scheduleRemoval(upload, { images: [upload.id], grants: [] }, now),
       ),
     );
   }

@@ -22,7 +22,7 @@ import { scanAllPastDamage } from '../../platform/database/scan-all.ts';
 import { joinChanges, settingTable } from '../../platform/database/table.ts';
 import type { ServiceCall } from '../../platform/service/operation.ts';
 import type { Platform } from '../../platform/service/platform.ts';
-import { type Named, scheduleFor, sourceImageOf } from './cleanup.ts';
+import { type ResourceRef, scheduleFor, sourceImageOf } from './cleanup.ts';
 import { findDetachMark } from './detach-marks.ts';
 import { writerOf } from './disk-usage.ts';
 import { findHost, isMarkedLost } from './host-record.ts';
@@ -155,7 +155,7 @@ export class Attachments {
    * Exports a committed attachment, unless it is exported already. Returns its address. If `term` is given,
    * it rejects once another node is the leader.
    */
-  async serve(volume: Named, attachment: Attachment, key: Uint8Array | undefined, term?: Term) {
+  async serve(volume: ResourceRef, attachment: Attachment, key: Uint8Array | undefined, term?: Term) {
     const { rows, volumeHost, peers } = this.#platform;
     const { id } = volume;
     const writer = await writerOf(this.#platform, volume.account);
@@ -220,13 +220,13 @@ export class Attachments {
    * Commits a change and applies it on the volume host. If that fails or the server stops, a job completes it
    * and reports errors.
    */
-  async commitAndSettle(call: ServiceCall, volume: Named, change: RowsChange): Promise<void> {
+  async commitAndSettle(call: ServiceCall, volume: ResourceRef, change: RowsChange): Promise<void> {
     await call.commit(joinChanges(change, scheduleFor('settle-volume', volume, call.time + RETRY_MS)));
     await this.settle(volume).catch(() => undefined);
   }
 
   /** Completes the growth, revocation or detachment that a volume's row records. */
-  settle(name: Named): Promise<void> {
+  settle(name: ResourceRef): Promise<void> {
     const { rows, volumeHost, clock } = this.#platform;
     return retryConflicts(async () => {
       const found = await findVolume(rows, name, name.id);

@@ -16,23 +16,23 @@ import { createGrant } from './keys.ts';
 import type { Grant, ImageKey, ImageRecord } from './tables.ts';
 
 /** The disk images and KMS grants that one job removes. */
-export interface Holdings {
+export interface ImagesAndGrants {
   readonly images: readonly string[];
   readonly grants: readonly Grant[];
 }
 /** Identifies the volume, snapshot or client token that a job works on. */
-export interface Named extends AccountRegion {
+export interface ResourceRef extends AccountRegion {
   readonly id: string;
 }
 /** The payload of each kind of background job of EBS. */
 export interface VolumeJobs {
-  'release-images': AccountRegion & Holdings;
+  'release-images': AccountRegion & ImagesAndGrants;
   /** Completes a volume's pending growth, revocation or detachment. */
-  'settle-volume': Named;
+  'settle-volume': ResourceRef;
   /** Deletes the record of an expired idempotency token. */
-  'forget-volume-request': Named;
-  'copy-image': Named;
-  'check-image': Named;
+  'forget-volume-request': ResourceRef;
+  'copy-image': ResourceRef;
+  'check-image': ResourceRef;
 }
 
 const schedule = schedulerOf<VolumeJobs>();
@@ -42,12 +42,16 @@ const UNDO_AFTER_MS = 15 * 60_000;
 /** Returns the change that schedules a job. `due` is in milliseconds since the epoch. */
 export const scheduleFor = (
   kind: Exclude<keyof VolumeJobs, 'release-images'>,
-  { account, region, id }: Named,
+  { account, region, id }: ResourceRef,
   due: number,
 ): RowsChange => schedule(kind, id, { account, region, id }, due);
 
 /** Returns the change that schedules the removal of images and grants. */
-export const release = ({ account, region }: AccountRegion, holdings: Holdings, due: number): RowsChange =>
+export const scheduleRemoval = (
+  { account, region }: AccountRegion,
+  holdings: ImagesAndGrants,
+  due: number,
+): RowsChange =>
   schedule('release-images', holdings.images[0] ?? account, { account, region, ...holdings }, due);
 
 /** Returns the id of the temporary image from which blocks are copied into the image `id`. */
@@ -55,7 +59,7 @@ export const sourceImageOf = (id: string): string => `source-${id}`;
 /**
  * Returns the images and grants to remove with a volume or snapshot, including those of an unfinished copy.
  */
-export const holdingsOf = ({ id, copy }: ImageRecord): Holdings => ({
+export const imagesAndGrantsOf = ({ id, copy }: ImageRecord): ImagesAndGrants => ({
   images: copy ? [id, sourceImageOf(id)] : [id],
   grants: copy?.grants ?? [],
 });
@@ -64,7 +68,8 @@ export const holdingsOf = ({ id, copy }: ImageRecord): Holdings => ({
 export class Undo implements AsyncDisposable {
   readonly #platform: Platform;
   readonly #scope: AccountRegion;
-  readonly #jobs: { readonly id: string; readonly holdings: Holdings; readonly cancel: RowsChange }[] = [];
+  readonly #jobs: { readonly id: string; readonly holdings: ImagesAndGrants; readonly cancel: RowsChange }[] =
+    [];
 
   constructor(platform: Platform, scope: AccountRegion) {
     this.#platform = platform;
@@ -93,9 +98,9 @@ export class Undo implements AsyncDisposable {
     );
   }
 
-  async #add(holdings: Holdings): Promise<void> {
+  async #add(holdings: ImagesAndGrants): Promise<void> {
     const { rows, clock } = this.#platform;
-    const change = release(this.#scope, holdings, clock.now() + UNDO_AFTER_MS);
+    const change = scheduleRemoval(this.#scope, holdings, clock.now() + UNDO_AFTER_MS);
     const id = assertDefined(change.put?.[0]?.id, 'job id');
     await rows.commit(change);
     const job = await rows.get(jobTable, id);
@@ -111,7 +116,7 @@ export class Undo implements AsyncDisposable {
     await Promise.allSettled(
       this.#jobs.map(async ({ id, holdings, cancel }) => {
         if (await rows.get(jobTable, id))
-          await rows.commit(joinChanges(cancel, release(this.#scope, holdings, clock.now())));
+          await rows.commit(joinChanges(cancel, scheduleRemoval(this.#scope, holdings, clock.now())));
       }),
     );
   }

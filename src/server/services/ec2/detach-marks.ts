@@ -8,15 +8,15 @@
 
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { joinChanges, settingTable } from '../../platform/database/table.ts';
-import { type Named, scheduleFor } from './cleanup.ts';
+import { type ResourceRef, scheduleFor } from './cleanup.ts';
 import { rowId } from './resources.ts';
 
-const markId = (volume: Named): string => `detach/${rowId(volume, volume.id)}`;
+const markId = (volume: ResourceRef): string => `detach/${rowId(volume, volume.id)}`;
 
-export const findDetachMark = (rows: Rows, volume: Named) => rows.get(settingTable, markId(volume));
+export const findDetachMark = (rows: Rows, volume: ResourceRef) => rows.get(settingTable, markId(volume));
 
 /** Returns the change that marks a volume whose row is damaged. */
-export async function markForDetaching(rows: Rows, volume: Named, now: number): Promise<RowsChange> {
+export async function markForDetaching(rows: Rows, volume: ResourceRef, now: number): Promise<RowsChange> {
   if (await findDetachMark(rows, volume)) return {};
   return joinChanges(settingTable.insert(markId(volume), {}), scheduleFor('settle-volume', volume, now));
 }

@@ -7,7 +7,7 @@ import { BLOCK_SIZE, DISCLOSURE_PREFIX } from '../../../keys/volume-host/layout.
 import { MAX_PAGE } from '../../../keys/volume-host/messages.ts';
 import { type Disclosure, ItemGone } from '../../platform/service/disclosure.ts';
 import type { Platform } from '../../platform/service/platform.ts';
-import { release } from './cleanup.ts';
+import { scheduleRemoval } from './cleanup.ts';
 import { contextOf } from './keys.ts';
 import { GIB, type ImageRecord } from './tables.ts';
 
@@ -36,7 +36,7 @@ export const disclosure: Disclosure<ImageRecord, Platform> = {
     // cannot see removes the clone.
     const id = DISCLOSURE_PREFIX + randomUUID();
     try {
-      await rows.commit(release(value, { images: [id], grants: [] }, clock.now() + 7 * DAY_MS));
+      await rows.commit(scheduleRemoval(value, { images: [id], grants: [] }, clock.now() + 7 * DAY_MS));
       await volumeHost
         .call('clone', { id, source: value.id, frozen: true, size: undefined })
         .catch((error) => {

@@ -9,7 +9,7 @@ import type { Rows, RowsChange, Stored } from '../../platform/database/rows-cont
 import { scanAll, scanAllPastDamage } from '../../platform/database/scan-all.ts';
 import { joinChanges, type Table } from '../../platform/database/table.ts';
 import { parseResourceArn } from '../../platform/service/resource.ts';
-import { holdingsOf, type Named, release, scheduleFor } from './cleanup.ts';
+import { imagesAndGrantsOf, type ResourceRef, scheduleFor, scheduleRemoval } from './cleanup.ts';
 import { markForDetaching } from './detach-marks.ts';
 import { arnOf, isWellFormed, resourceOf, rowId, volumeResource } from './resources.ts';
 import {
@@ -39,10 +39,10 @@ export interface Disk
 }
 
 /** The record of a volume or of a snapshot. */
-type Either = ImageRecord & Partial<VolumeRecord & SnapshotRecord>;
-const tables = [volumeTable.as<Either>(), snapshotTable.as<Either>()];
+type VolumeOrSnapshot = ImageRecord & Partial<VolumeRecord & SnapshotRecord>;
+const tables = [volumeTable.as<VolumeOrSnapshot>(), snapshotTable.as<VolumeOrSnapshot>()];
 
-const diskOf = ({ value: { tags: _, ...row }, version }: Stored<Either>): Disk => ({
+const diskOf = ({ value: { tags: _, ...row }, version }: Stored<VolumeOrSnapshot>): Disk => ({
   sharedWith: [],
   ...row,
   version,
@@ -98,7 +98,7 @@ export async function* settleRestoredDisks(
 }
 
 /** Parses a row id. Returns undefined if the id itself is damaged. */
-function parseRowId(row: string): Named | undefined {
+function parseRowId(row: string): ResourceRef | undefined {
   const [first = '', second = '', id = ''] = row.split('/');
   const [account, region] = [parseAccountId(first), parseRegion(second)];
   if (account === undefined || region === undefined) return undefined;
@@ -109,8 +109,8 @@ function parseRowId(row: string): Named | undefined {
 
 /** Returns the change that detaches one restored disk, and sets the `error` state if its content `isLost`. */
 export function settleRestoredDisk(
-  table: Table<Either>,
-  row: Stored<Either>,
+  table: Table<VolumeOrSnapshot>,
+  row: Stored<VolumeOrSnapshot>,
   isLost: boolean,
   now: number,
 ): RowsChange {
@@ -124,7 +124,7 @@ export function settleRestoredDisk(
       }),
       ...(attachment && { attachment: { ...attachment, state: 'detaching' } }),
     }),
-    isLost ? release(image, holdingsOf(row.value), now) : {},
+    isLost ? scheduleRemoval(image, imagesAndGrantsOf(row.value), now) : {},
     attachment ? scheduleFor('settle-volume', image, now) : {},
   );
 }

@@ -8,7 +8,7 @@ import { ec2Query } from '../../platform/api/aws-query/ec2.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { Attachments } from './attachments.ts';
-import { holdingsOf, release } from './cleanup.ts';
+import { imagesAndGrantsOf, scheduleRemoval } from './cleanup.ts';
 import { startExchange } from './disk-usage.ts';
 import type { Ec2 } from './ec2.ts';
 import { effects } from './effects.ts';
@@ -71,7 +71,7 @@ export const ec2Service = defineService({
     free(_table, deleted, { rows, clock, log }) {
       for (const image of deleted.map(({ value }) => value as ImageRecord))
         rows
-          .commit(release(image, holdingsOf(image), clock.now()))
+          .commit(scheduleRemoval(image, imagesAndGrantsOf(image), clock.now()))
           .catch((error: unknown) => log.warn('an image was not removed', { id: image.id, error }));
     },
   },
@@ -85,7 +85,7 @@ export const ec2Service = defineService({
 // What other folders may use.
 
 export type { Attachments } from './attachments.ts';
-export { release, scheduleFor, Undo } from './cleanup.ts';
+export { scheduleFor, scheduleRemoval, Undo } from './cleanup.ts';
 export { claimToken } from './client-token.ts';
 export { getVolumeConnection, revokeVolumeConnection } from './connection.ts';
 export { writerOf } from './disk-usage.ts';

@@ -9,7 +9,14 @@ import { retryConflicts } from '../../platform/database/conflict.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { handlersOf } from '../../platform/service/jobs.ts';
 import { isProxyOutage } from '../kms/index.ts';
-import { holdingsOf, type Named, release, scheduleFor, sourceImageOf, type VolumeJobs } from './cleanup.ts';
+import {
+  imagesAndGrantsOf,
+  type ResourceRef,
+  scheduleFor,
+  scheduleRemoval,
+  sourceImageOf,
+  type VolumeJobs,
+} from './cleanup.ts';
 import { writerOf } from './disk-usage.ts';
 import { settleRestoredDisk } from './disks.ts';
 import type { Ec2 } from './ec2.ts';
@@ -52,7 +59,7 @@ export const volumeJobs = (ec2: Ec2) =>
  * Puts a volume or snapshot into the `error` state if its image is missing. A restore schedules this job when
  * it cannot check the image itself, because it kept the existing volume host or the row is damaged.
  */
-async function checkImage({ rows, clock, volumeHost }: Ec2, name: Named): Promise<void> {
+async function checkImage({ rows, clock, volumeHost }: Ec2, name: ResourceRef): Promise<void> {
   const isMissing = await volumeHost.call('describe', { id: name.id }).then(
     () => false,
     (error: VolumeError) =>
@@ -71,7 +78,7 @@ async function checkImage({ rows, clock, volumeHost }: Ec2, name: Named): Promis
 type Outcome = { readonly next: number } | Pick<ImageRecord, 'state' | 'stateMessage'>;
 
 /** Copies blocks for a limited time, and then either schedules the next run or finishes the copy. */
-async function continueCopy(ec2: Ec2, name: Named): Promise<void> {
+async function continueCopy(ec2: Ec2, name: ResourceRef): Promise<void> {
   const { rows, clock } = ec2;
   const { table } = resourceOf(name.id);
   const read = () => rows.get(table, rowId(name, name.id));
@@ -92,10 +99,10 @@ async function continueCopy(ec2: Ec2, name: Named): Promise<void> {
       );
     const unused =
       outcome.state === 'error'
-        ? holdingsOf(found.value)
+        ? imagesAndGrantsOf(found.value)
         : { images: [sourceImageOf(name.id)], grants: copy.grants };
     await rows.commit(
-      joinChanges(table.update(found, { ...image, ...outcome }), release(name, unused, clock.now())),
+      joinChanges(table.update(found, { ...image, ...outcome }), scheduleRemoval(name, unused, clock.now())),
     );
   });
 }

@@ -11,7 +11,12 @@ import type { Json } from '../../../base/text/json.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { arnOf } from './key.ts';
 import type { Kms, KmsCall } from './kms.ts';
-import type { AccountRow, CustomRow, KeyRow, KmsRow } from './operation-declaration.ts';
+import type {
+  AccountOperationDeclaration,
+  CustomOperationDeclaration,
+  KeyOperationDeclaration,
+  KmsDeclaration,
+} from './operation-declaration.ts';
 import { conditionValues, type KeyTarget } from './rules/condition-values.ts';
 import { type FoundKey, findKey, keyTarget, requireFound } from './rules/find-key.ts';
 import { grantCheckFor } from './rules/grant-matching.ts';
@@ -19,13 +24,13 @@ import { requireKey } from './rules/key-rule.ts';
 
 type Input = Readonly<Record<string, Json>>;
 
-export function kmsBehaviour(row: KmsRow, kms: Kms): Behaviour & Pick<Operation<Input>, 'modelled'> {
+export function kmsBehaviour(row: KmsDeclaration, kms: Kms): Behaviour & Pick<Operation<Input>, 'modelled'> {
   const behaviour = withinQuotas(withFurtherTargets(row, behaviourOf(row, kms), kms), kms);
   const modelled = row.kind === 'account' ? row.modelled : undefined;
   return modelled === undefined ? behaviour : { ...behaviour, modelled: (input) => modelled(input, kms) };
 }
 
-function behaviourOf(row: KmsRow, kms: Kms): Behaviour {
+function behaviourOf(row: KmsDeclaration, kms: Kms): Behaviour {
   switch (row.kind) {
     case 'key':
       return keyOperation(row, kms);
@@ -60,7 +65,7 @@ function withinQuotas({ resolve, run }: Behaviour, { requestQuotas }: Kms): Beha
 type Behaviour<Resolved = unknown> = Pick<Operation<Input, unknown, Resolved, RowsChange>, 'resolve' | 'run'>;
 
 /** Adds the permissions from the declaration's `alsoNeeds` to those that `resolve` returns. */
-function withFurtherTargets({ alsoNeeds }: KmsRow, operation: Behaviour, kms: Kms): Behaviour {
+function withFurtherTargets({ alsoNeeds }: KmsDeclaration, operation: Behaviour, kms: Kms): Behaviour {
   if (alsoNeeds === undefined) return operation;
   return {
     ...operation,
@@ -75,7 +80,7 @@ function withFurtherTargets({ alsoNeeds }: KmsRow, operation: Behaviour, kms: Km
   };
 }
 
-function keyOperation(row: KeyRow<Input, unknown>, kms: Kms): Behaviour<FoundKey> {
+function keyOperation(row: KeyOperationDeclaration<Input, unknown>, kms: Kms): Behaviour<FoundKey> {
   const resolution = (found: FoundKey, input: Input, call: KmsCall): Resolution<FoundKey> => {
     // The audit log names the key by ARN, whichever form the caller used.
     if (found.key !== undefined) call.record.resources.push(arnOf(found.key.value));
@@ -103,7 +108,7 @@ function keyOperation(row: KeyRow<Input, unknown>, kms: Kms): Behaviour<FoundKey
   };
 }
 
-function accountOperation(row: AccountRow<Input, unknown>, kms: Kms): Behaviour<null> {
+function accountOperation(row: AccountOperationDeclaration<Input, unknown>, kms: Kms): Behaviour<null> {
   return {
     resolve(input, call) {
       const resource = row.resource?.(input, call) ?? '*';
@@ -121,7 +126,7 @@ function accountOperation(row: AccountRow<Input, unknown>, kms: Kms): Behaviour<
   };
 }
 
-function customOperation(row: CustomRow<Input, unknown, unknown>, kms: Kms): Behaviour {
+function customOperation(row: CustomOperationDeclaration<Input, unknown, unknown>, kms: Kms): Behaviour {
   return {
     async resolve(input, call) {
       const found = await row.find(input, call, kms);

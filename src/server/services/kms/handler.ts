@@ -8,10 +8,16 @@ import type * as model from '../../../base/aws/shapes/kms.ts';
 import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
 import type { InputOf, NameIn, OutputOf } from '../../../base/aws/shapes/operation-model.ts';
 import type { Fields } from '../../platform/api/services.ts';
-import type { OperationRow } from '../../platform/service/operation.ts';
+import type { OperationDeclaration } from '../../platform/service/operation.ts';
 import { kmsBehaviour } from './behaviour.ts';
 import type { Kms } from './kms.ts';
-import type { AccountRow, CustomRow, KeyRow, KmsRow, StoreRow } from './operation-declaration.ts';
+import type {
+  AccountOperationDeclaration,
+  CustomOperationDeclaration,
+  KeyOperationDeclaration,
+  KmsDeclaration,
+  StoreOperationDeclaration,
+} from './operation-declaration.ts';
 import type { KeyRule } from './rules/key-rule.ts';
 
 type Name = NameIn<typeof model>;
@@ -21,11 +27,11 @@ type Out<N extends Name> = OutputOf<typeof model, N>;
 type Given<Row> = Omit<Row, 'kind' | 'action'> & Partial<Pick<KeyRule, 'action'>>;
 
 function define<N extends Name>(
-  kind: KmsRow['kind'],
+  kind: KmsDeclaration['kind'],
   name: N,
   given: object,
-): OperationRow<Kms> & { readonly name: N; readonly rule: KmsRow } {
-  const rule = { kind, action: `kms:${name}`, ...given } as unknown as KmsRow;
+): OperationDeclaration<Kms> & { readonly name: N; readonly rule: KmsDeclaration } {
+  const rule = { kind, action: `kms:${name}`, ...given } as unknown as KmsDeclaration;
   const { readOnly, audit } = rule;
   return { name, readOnly, accepts: 'all', audit, rule, bind: (kms) => kmsBehaviour(rule, kms) };
 }
@@ -33,16 +39,16 @@ function define<N extends Name>(
 /** Defines an operation on a key. */
 export const onKey = <N extends Name, Usage extends KeyUsageType = KeyUsageType>(
   name: N,
-  row: Given<KeyRow<In<N>, Out<N>, NoInfer<Usage>>> & { readonly usage?: Usage },
+  row: Given<KeyOperationDeclaration<In<N>, Out<N>, NoInfer<Usage>>> & { readonly usage?: Usage },
 ) => define('key', name, row);
 /** Defines an operation on the caller's account and Region. */
-export const onAccount = <N extends Name>(name: N, row: Given<AccountRow<In<N>, Out<N>>>) =>
+export const onAccount = <N extends Name>(name: N, row: Given<AccountOperationDeclaration<In<N>, Out<N>>>) =>
   define('account', name, row);
 /**
  * Defines an operation on a custom key store. The audit event gets the store's name and cluster id, as in
  * CloudTrail.
  */
-export const onStore = <N extends Name>(name: N, row: Given<StoreRow<In<N>, Out<N>>>) =>
+export const onStore = <N extends Name>(name: N, row: Given<StoreOperationDeclaration<In<N>, Out<N>>>) =>
   onAccount(name, {
     ...row,
     async run(input, call, kms) {
@@ -61,5 +67,7 @@ export const onStore = <N extends Name>(name: N, row: Given<StoreRow<In<N>, Out<
 /**
  * Defines an operation that finds its own resources, and lists the permissions (targets) to check for them.
  */
-export const custom = <N extends Name, Found>(name: N, row: Given<CustomRow<In<N>, Out<N>, Found>>) =>
-  define('custom', name, row);
+export const custom = <N extends Name, Found>(
+  name: N,
+  row: Given<CustomOperationDeclaration<In<N>, Out<N>, Found>>,
+) => define('custom', name, row);

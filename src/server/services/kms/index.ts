@@ -15,7 +15,7 @@ import { importKeyTable } from './import-keys.ts';
 import { keyTable } from './key.ts';
 import { credentialTable, keyStoreTable } from './key-store.ts';
 import { keyStoreJobs } from './key-stores/start.ts';
-import { storeLimitTable } from './key-stores.ts';
+import { keyStoreGuardTable } from './key-stores.ts';
 import { lineageTable } from './lineage.ts';
 import { materialTable } from './materials.ts';
 import { adoptedTable } from './migration/adopted.ts';
@@ -64,7 +64,7 @@ export const kmsService = defineService({
     lineageTable,
     exportReceiptTable,
     keyStoreTable,
-    storeLimitTable,
+    keyStoreGuardTable,
     credentialTable,
     externalStoreTable,
     externalKeyTable,
@@ -164,7 +164,7 @@ export {
 export { materialTable, usableMaterialId } from './materials.ts';
 export { adopt, findAdopted, findOwnKey, hashCiphertext } from './migration/adopted.ts';
 export { readKeyExposures } from './migration/key-ids.ts';
-export type { KmsRow } from './operation-declaration.ts';
+export type { KmsDeclaration } from './operation-declaration.ts';
 export { findNamedKey } from './operator/find-key.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';
 export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';

@@ -25,7 +25,7 @@ import {
  * One empty row per `<account>/<region>`, which acts as an optimistic lock. It is written whenever the set of
  * custom key stores changes, so that concurrent changes conflict.
  */
-export const storeLimitTable = defineTable<Record<string, never>>({
+export const keyStoreGuardTable = defineTable<Record<string, never>>({
   name: 'key-store-limit',
   sinceSchema: 9,
   secret: 'none',
@@ -87,8 +87,9 @@ export class KeyStores {
   }
 
   /**
-   * Returns the stores of an account and Region, and a `change` that writes their row in `storeLimitTable`. A
-   * commit that depends on this list MUST include that change, so that concurrent commits conflict.
+   * Returns the stores of an account and Region, and a `change` that writes their row in
+   * `keyStoreGuardTable`. A commit that depends on this list MUST include that change, so that concurrent
+   * commits conflict.
    */
   async listWithGuard({ account, region }: AccountRegion): Promise<{
     readonly stores: readonly StoredKeyStore[];
@@ -98,11 +99,11 @@ export class KeyStores {
   }> {
     const id = `${account}/${region}`;
     // Read this row before the stores, so that a commit between the two reads causes a conflict.
-    const limit = await this.#rows.get(storeLimitTable, id);
+    const limit = await this.#rows.get(keyStoreGuardTable, id);
     const stores = await this.all({ account, region });
     const external = await this.allExternal({ account, region });
     const ofBothTypes = [...stores.map(({ value }) => value), ...external];
-    return { stores, external, ofBothTypes, change: storeLimitTable.upsert(id, limit, {}) };
+    return { stores, external, ofBothTypes, change: keyStoreGuardTable.upsert(id, limit, {}) };
   }
 
   /** Returns whether the store contains any key, including keys that are pending deletion. */

@@ -76,7 +76,7 @@ async function newKeyInEngine(
     created: when.time,
     state: 'Enabled',
     materials: [{ id: materialIdOf(made), created: when.time, state: 'CURRENT' }],
-    ...unrotated(rotate, when),
+    ...initialRotation(rotate, when),
   };
   return { record, change: joinChanges(putNewKey(record), putMaterial(record, made, when)) };
 }
@@ -90,7 +90,7 @@ export function newEmptyKey(traits: NewKeyTraits, when: When) {
     created: when.time,
     state: 'PendingImport',
     materials: [],
-    ...unrotated(false, when),
+    ...initialRotation(false, when),
   };
   return { record, change: putNewKey(record) };
 }
@@ -115,7 +115,7 @@ export async function newKeyInStore(
     created: when.time,
     state: 'Enabled',
     materials: [{ id: materialIdOf({ materialId }), created: when.time, state: 'CURRENT' }],
-    ...unrotated(false, when),
+    ...initialRotation(false, when),
   };
   await kms.clusters.awaitBackup(store.value, store.value.clusterId);
   // Fail the commit if the store has changed meanwhile, for example by a disconnect.
@@ -149,7 +149,7 @@ export async function newKeyInExternalStore(
 }
 
 /** Returns the rotation fields of a new key. */
-const unrotated = (enabled: boolean, { time }: When) => ({
+const initialRotation = (enabled: boolean, { time }: When) => ({
   rotation: {
     enabled,
     periodInDays: DEFAULT_ROTATION_DAYS,

@@ -37,7 +37,7 @@ interface Common<Input> {
  * An operation on the key that one input member names. `Usage` narrows the key that `run` receives to
  * `usage`.
  */
-export interface KeyRow<Input, Output, Usage extends KeyUsageType = KeyUsageType>
+export interface KeyOperationDeclaration<Input, Output, Usage extends KeyUsageType = KeyUsageType>
   extends Common<Input>,
     KeyRule {
   readonly kind: 'key';
@@ -58,7 +58,7 @@ export interface KeyRow<Input, Output, Usage extends KeyUsageType = KeyUsageType
 }
 
 /** An operation on the account and Region. */
-export interface AccountRow<Input, Output> extends Common<Input> {
+export interface AccountOperationDeclaration<Input, Output> extends Common<Input> {
   readonly kind: 'account';
   /** Returns the ARN to authorise the call against. Default: `*`. */
   resource?(input: Input, call: KmsCall): string;
@@ -73,7 +73,7 @@ export interface AccountRow<Input, Output> extends Common<Input> {
 }
 
 /** An operation on the custom key store that CustomKeyStoreId names. */
-export interface StoreRow<Input, Output> extends Common<Input> {
+export interface StoreOperationDeclaration<Input, Output> extends Common<Input> {
   run(input: Input, call: KmsCall, store: StoredKeyStore, kms: Kms): MaybePromise<Output>;
   /** Runs instead of `run` if the store is an external key store. */
   runExternal(input: Input, call: KmsCall, store: StoredExternalStore, kms: Kms): MaybePromise<Output>;
@@ -83,14 +83,14 @@ export interface StoreRow<Input, Output> extends Common<Input> {
  * An operation that finds its own resources, and lists the permissions (targets) to check. The first target
  * has the declaration's `action`.
  */
-export interface CustomRow<Input, Output, Found> extends Common<Input> {
+export interface CustomOperationDeclaration<Input, Output, Found> extends Common<Input> {
   readonly kind: 'custom';
   find(input: Input, call: KmsCall, kms: Kms): MaybePromise<Found>;
   targets(found: Found, call: KmsCall): readonly KeyTarget[];
   run(input: Input, call: KmsCall, found: Found, kms: Kms): MaybePromise<Output>;
 }
 
-export type KmsRow =
-  | KeyRow<Record<string, Json>, unknown>
-  | AccountRow<Record<string, Json>, unknown>
-  | CustomRow<Record<string, Json>, unknown, unknown>;
+export type KmsDeclaration =
+  | KeyOperationDeclaration<Record<string, Json>, unknown>
+  | AccountOperationDeclaration<Record<string, Json>, unknown>
+  | CustomOperationDeclaration<Record<string, Json>, unknown, unknown>;

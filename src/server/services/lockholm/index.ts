@@ -46,7 +46,7 @@ import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 export { ownSignIn } from './people/own-sign-in.ts';
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
 export { findExternalPermissions } from './theft/external-permissions.ts';
-export { canRotateAway } from './theft/stolen-keys.ts';
+export { canRotateStolenMaterial } from './theft/stolen-keys.ts';
 
 /**
  * Defines a custody query. Its answer describes all the account's users and roles, so it is authorised

@@ -13,7 +13,7 @@ import type { Caller, Operation, Target } from '../../../base/aws/call.ts';
 import type { StructureShape } from '../../../base/aws/shape.ts';
 import type { Model } from '../../../base/aws/shapes/operation-model.ts';
 import { ServiceError } from '../../../base/errors.ts';
-import type { Behaviour, OperationRow } from '../../platform/service/operation.ts';
+import type { Behaviour, OperationDeclaration } from '../../platform/service/operation.ts';
 import {
   accessDenied,
   DeletedKey,
@@ -41,7 +41,7 @@ import { ACCOUNT_ID } from './operations/shared/account-operation.ts';
 import type { S3Request } from './operations/shared/request.ts';
 import { type ConditionsOf, conditionsOf, withLock, withObject } from './requests/condition-keys.ts';
 import { checkBucketInHost } from './requests/host-checks.ts';
-import { statedTargets } from './requests/stated-targets.ts';
+import { migrationWriteTargets } from './requests/stated-targets.ts';
 
 /** A request as decoded by protocol.ts. */
 export interface S3Input {
@@ -70,7 +70,7 @@ export const model: Model = {
 };
 
 /** Converts an S3 operation to the form that the request pipeline runs. */
-export const toOperationRow = (row: S3Operation): OperationRow<{ readonly s3: S3 }> => ({
+export const toOperationRow = (row: S3Operation): OperationDeclaration<{ readonly s3: S3 }> => ({
   name: row.name,
   readOnly: row.readOnly,
   actions: [row.action, row.versionAction ?? row.action],
@@ -184,7 +184,7 @@ function behaviourOf(
         const read: Target = missing ? { ...target, needsNoPermission: true } : target;
         const write = { bucket: found, key, conditions, tags: encryption && (row.tags?.(input.input) ?? {}) };
         // The extra permissions for headers that only migrations and retrievals from the backup send.
-        const stated = statedTargets(input.request.head, target, write, call, s3);
+        const stated = migrationWriteTargets(input.request.head, target, write, call, s3);
         return {
           resolved: { s3, bucket: found, from: undefined, choice, may, missing },
           targets: [read, ...needed, ...(stated instanceof Promise ? await stated : stated)],

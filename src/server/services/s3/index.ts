@@ -114,7 +114,7 @@ export { type LifecycleRule, parseLifecycle } from './model/lifecycle/lifecycle.
 export { describeCopy } from './model/migration/copy-marks.ts';
 export { migrationRecordId, migrationRecordTable, readCutover } from './model/migration/records.ts';
 export { isSelected, retrievalRowId, retrievalTable } from './model/migration/retrieval.ts';
-export { exposureOf, partTable, uploadTable } from './model/multipart/upload-rows.ts';
+export { partTable, uploadKeyExposure, uploadTable } from './model/multipart/upload-rows.ts';
 export { bucketArn, isBucketName, isKey, objectArn } from './model/names.ts';
 export { keyValues } from './model/requested-key.ts';
 export {

@@ -67,7 +67,7 @@ import { putPublicAccessBlock } from './operations/put-public-access-block.ts';
 import { refusedSettings } from './operations/refused-settings.ts';
 import { rekeyObjects } from './operations/rekey-objects.ts';
 import { tagResource } from './operations/tag-resource.ts';
-import { unchangedSettings } from './operations/unimplemented-settings.ts';
+import { unimplementedSettingReads } from './operations/unimplemented-settings.ts';
 import { untagResource } from './operations/untag-resource.ts';
 import { updateObjectEncryption } from './operations/update-object-encryption.ts';
 import { uploadPart } from './operations/upload-part.ts';
@@ -144,5 +144,5 @@ export const operationTable: readonly S3Operation[] = [
   untagResource,
   ...costSettings,
   ...refusedSettings,
-  ...unchangedSettings,
+  ...unimplementedSettingReads,
 ];

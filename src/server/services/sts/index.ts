@@ -12,7 +12,7 @@ import { commonFaults } from '../../platform/api/errors.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import { personTable } from '../../platform/auth/people.ts';
 import { defineService } from '../../platform/service/definition.ts';
-import type { Behaviour, OperationRow } from '../../platform/service/operation.ts';
+import type { Behaviour, OperationDeclaration } from '../../platform/service/operation.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { effects } from './effects.ts';
 import * as operations from './operations/index.ts';
@@ -63,7 +63,7 @@ function start({ rows, engine, clock, sessionKeys, audit: { refusals }, live, au
 }
 
 /** Wraps an operation's definition, so that its audit event identifies any session that it creates. */
-function recordingSessions<Row extends OperationRow<Sts>>(row: Row): Row {
+function recordingSessions<Row extends OperationDeclaration<Sts>>(row: Row): Row {
   const record = ({ resolve, run }: Behaviour, sts: Sts): Behaviour => ({
     resolve,
     async run(input, call, resolved) {

@@ -5,7 +5,7 @@
 
 import type { Target } from '../../../base/aws/call.ts';
 import type { ServiceCall } from '../../platform/service/operation.ts';
-import { arnOf, conditionValues, type KeyRecord, type Kms, type KmsRow } from '../kms/index.ts';
+import { arnOf, conditionValues, type KeyRecord, type Kms, type KmsDeclaration } from '../kms/index.ts';
 
 /**
  * Returns the target for an action on a key of the caller's account. The key policy must allow the action,
@@ -14,7 +14,7 @@ import { arnOf, conditionValues, type KeyRecord, type Kms, type KmsRow } from '.
 export const keyTarget = (
   key: KeyRecord,
   action: string,
-  members: KmsRow['conditions'],
+  members: KmsDeclaration['conditions'],
   call: ServiceCall,
   kms: Kms,
 ) =>

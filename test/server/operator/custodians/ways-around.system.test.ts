@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { CreateKeyCommand, EncryptCommand, ListKeysCommand } from '@aws-sdk/client-kms';
-import { storePath } from '../../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../../src/base/files/data-files.ts';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import {
@@ -59,7 +59,7 @@ const assertNoStart = (options: Parameters<typeof startServer>[0], reason: RegEx
   );
 
 function edit(where: string, sql: string): void {
-  using database = new DatabaseSync(storePath(where));
+  using database = new DatabaseSync(databasePath(where));
   assert.ok(database.prepare(sql).run().changes > 0);
 }
 

@@ -14,7 +14,7 @@ import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import { defineTable, untypedTable } from '../../../../src/server/platform/database/table.ts';
 import { withCommit } from '../../../../src/server/platform/database/with-commit.ts';
 import { checkLog } from '../../../../src/verify/tenant/check.ts';
-import type { Saved } from '../../../../src/verify/tenant/saved-state.ts';
+import type { SavedLogCheck } from '../../../../src/verify/tenant/saved-state.ts';
 import { anyCaller } from '../../../support/any-service.ts';
 import { waitFor } from '../../../support/cloudhsm.ts';
 import { createRootKey } from '../../../support/nodes.ts';
@@ -79,7 +79,7 @@ test("retention, after which a tenant's check fails only if it had not seen the 
   let server = await startProcess({ data, args });
   t.after(() => server.stop());
   const credentials = await createRootKey(data);
-  const check = (saved?: Saved) => {
+  const check = (saved?: SavedLogCheck) => {
     const endpoint = new URL(server.endpoint);
     const client = new ApiClient({ endpoint, region: 'us-east-1', credentials, ca: undefined });
     return checkLog(fetchEvidence(client, saved), {

@@ -17,7 +17,7 @@ import { ignoreConflict } from '../../../../src/server/platform/database/conflic
 import { type Row, type Store, StoreError } from '../../../../src/server/platform/database/contract.ts';
 import { isDamaged } from '../../../../src/server/platform/database/damage.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import type { MacFacts, RowAuthenticator } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { MacInput, RowAuthenticator } from '../../../../src/server/platform/database/rows-contract.ts';
 import { scanAll, scanPages } from '../../../../src/server/platform/database/scan-all.ts';
 import { defineTable, joinChanges, untypedTable } from '../../../../src/server/platform/database/table.ts';
 import { withCommit } from '../../../../src/server/platform/database/with-commit.ts';
@@ -27,7 +27,7 @@ import { temporaryStore } from '../database/temporary.ts';
 import { event } from './sample.ts';
 
 const table = defineTable<object>({ ...untypedTable('policy'), isDeciding: true });
-const macOf = ({ table: name, id, version, content }: MacFacts) =>
+const macOf = ({ table: name, id, version, content }: MacInput) =>
   hash('sha256', `${name} ${id} ${version} ${Buffer.from(content)}`, 'buffer');
 const authenticator: RowAuthenticator = {
   authenticate: async (rows) => rows.map(macOf),

@@ -8,7 +8,7 @@ import { after, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as kms from '@aws-sdk/client-kms';
 import { GetSessionTokenCommand, STSClient } from '@aws-sdk/client-sts';
-import { storePath } from '../../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../../src/base/files/data-files.ts';
 import { OPERATOR_ACCOUNT } from '../../../../src/base/ids.ts';
 import { callOperator, OperatorFailure } from '../../../../src/cli/client/operator-client.ts';
 import { credentialsSection, type ProfileKey } from '../../../../src/server/operator/accounts/aws-files.ts';
@@ -42,7 +42,7 @@ async function onSqlite(): Promise<Target> {
   return {
     start: () => startServer({ data, args, refusesRows: true }),
     async edit(statement) {
-      using database = new DatabaseSync(storePath(data), { timeout: 10_000 });
+      using database = new DatabaseSync(databasePath(data), { timeout: 10_000 });
       database.exec(statement.replaceAll('ROWS', 'row'));
     },
     stop: async () => undefined,
@@ -80,7 +80,7 @@ test('a single server rebuilds a removed last use when it starts', async (t) => 
   const lastUse = () => client().send(new kms.GetKeyLastUsageCommand({ KeyId }));
   await server.stop();
   {
-    using database = new DatabaseSync(storePath(server.data), { timeout: 10_000 });
+    using database = new DatabaseSync(databasePath(server.data), { timeout: 10_000 });
     database.exec("DELETE FROM row WHERE tbl = 'derived' AND id LIKE 'views/page/%'");
   }
   server = await startServer(options);
@@ -298,7 +298,7 @@ test('no tenant has the entries of rows, and a start without their snapshot does
     .map(({ account }) => account);
   assert.deepEqual([...new Set(accounts)], [OPERATOR_ACCOUNT]);
   {
-    using database = new DatabaseSync(storePath(data));
+    using database = new DatabaseSync(databasePath(data));
     database.exec("DELETE FROM row WHERE tbl IN ('derived', 'access-key')");
   }
   const second = await startServer({ data, refusesRows: true });

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { storePath } from '../../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../../src/base/files/data-files.ts';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
 import type { BucketSettings } from '../../../../src/server/platform/bucket/settings.ts';
@@ -115,7 +115,7 @@ async function unusedKeys(): Promise<ReadonlySet<string>> {
       server = await start();
     },
   };
-  using rows = openUnverifiedRows(storePath(data));
+  using rows = openUnverifiedRows(databasePath(data));
   const found = await Array.fromAsync(scanAll(rows, unusedContentTable, ''));
   return new Set(found.flatMap(({ value }) => value.generations.map((name) => `content/${name}`)));
 }

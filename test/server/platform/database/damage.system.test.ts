@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
-import { storePath } from '../../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../../src/base/files/data-files.ts';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import type { RowRef } from '../../../../src/server/platform/database/contract.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
@@ -55,7 +55,7 @@ test('with nearly all rows of one tenant damaged, the server starts, and serves 
   let server = await startServer(options);
   t.after(() => server.stop());
   const edit = (statement: string) => {
-    using database = new DatabaseSync(storePath(options.data), { timeout: 10_000 });
+    using database = new DatabaseSync(databasePath(options.data), { timeout: 10_000 });
     database.exec(statement);
   };
   async function populate(bucket: string) {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { globSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
-import { storePath } from '../../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../../src/base/files/data-files.ts';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { PAGE_SIZE } from '../../../../src/server/platform/database/sqlite/padding.ts';
 import { anyCaller, succeeded } from '../../../support/any-service.ts';
@@ -24,7 +24,7 @@ const [listen, admin] = [await freeAddress(), await freeAddress()];
 const options = { listen, args: ['--admin-listen', admin] };
 const first = await startServer(options);
 const { data } = first;
-const path = storePath(data);
+const path = databasePath(data);
 let server = first;
 after(() => server.stop().finally(first.stop));
 

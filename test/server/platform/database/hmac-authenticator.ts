@@ -1,6 +1,6 @@
 import { createHmac, createSecretKey, hash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Row } from '../../../../src/server/platform/database/contract.ts';
-import type { LogAuthenticator, MacFacts } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { LogAuthenticator, MacInput } from '../../../../src/server/platform/database/rows-contract.ts';
 
 /** Authenticates rows under a key of its own, and counts what it was asked. */
 export class HmacAuthenticator implements LogAuthenticator {
@@ -13,12 +13,12 @@ export class HmacAuthenticator implements LogAuthenticator {
     this.#key = name === undefined ? randomBytes(32) : hash('sha256', name, 'buffer');
   }
 
-  async authenticate(rows: readonly MacFacts[]): Promise<readonly Uint8Array[]> {
+  async authenticate(rows: readonly MacInput[]): Promise<readonly Uint8Array[]> {
     this.authenticated += rows.length;
     return rows.map((row) => this.#mac(row));
   }
 
-  async verify(rows: readonly (MacFacts & Pick<Row, 'mac'>)[]): Promise<readonly boolean[]> {
+  async verify(rows: readonly (MacInput & Pick<Row, 'mac'>)[]): Promise<readonly boolean[]> {
     this.verified += rows.length;
     return rows.map((row) => row.mac.length === 32 && timingSafeEqual(this.#mac(row), row.mac));
   }
@@ -27,7 +27,7 @@ export class HmacAuthenticator implements LogAuthenticator {
     return [createSecretKey(createHmac('sha256', this.#key).update(name).digest())];
   }
 
-  #mac({ table, id, version, content }: MacFacts): Buffer {
+  #mac({ table, id, version, content }: MacInput): Buffer {
     const head = JSON.stringify([table, id, version, content.length]);
     return createHmac('sha256', this.#key).update(head).update(content).digest();
   }

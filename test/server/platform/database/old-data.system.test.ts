@@ -4,7 +4,7 @@ import { copyFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { test } from 'node:test';
-import { journalPath, pendingRestorePath, storePath } from '../../../../src/base/files/data-files.ts';
+import { databasePath, journalPath, pendingRestorePath } from '../../../../src/base/files/data-files.ts';
 import { refuseOldFolder } from '../../../../src/server/platform/database/old-folder.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { temporaryFolder } from '../audit/sample.ts';
@@ -27,7 +27,7 @@ test('commands refuse a database of 0.4.0, name the release to run first, and ch
   const folder = await temporaryFolder(t);
   const data = join(folder, 'data');
   await mkdir(journalPath(data), { recursive: true, mode: 0o700 });
-  await copyFile(join(vectors, 'unsupported-schema-14.db'), storePath(data));
+  await copyFile(join(vectors, 'unsupported-schema-14.db'), databasePath(data));
   const before = await contentsOf(folder);
   for (const command of [
     'serve --listen 127.0.0.1:0',
@@ -45,10 +45,10 @@ test('commands refuse a database of 0.4.0, name the release to run first, and ch
 
 test('the schema is read from the write-ahead log of a killed server', async (t) => {
   const [running, killed] = [await temporaryFolder(t), await temporaryFolder(t)];
-  using db = new DatabaseSync(storePath(running));
+  using db = new DatabaseSync(databasePath(running));
   db.exec('PRAGMA journal_mode = WAL; PRAGMA user_version = 14');
   for (const suffix of ['', '-wal', '-shm'])
-    await copyFile(storePath(running) + suffix, storePath(killed) + suffix);
+    await copyFile(databasePath(running) + suffix, databasePath(killed) + suffix);
   const before = await contentsOf(killed);
   await assert.rejects(refuseOldFolder(killed), REFUSAL);
   assert.deepEqual(await contentsOf(killed), before);
@@ -56,7 +56,7 @@ test('the schema is read from the write-ahead log of a killed server', async (t)
 
 test('a backup of 0.3.0 that 0.5.0 has restored is refused until 0.5.0 has imported its audit log', async (t) => {
   const data = await temporaryFolder(t);
-  await copyFile(join(vectors, 'store/schema-15.db'), storePath(data));
+  await copyFile(join(vectors, 'store/schema-15.db'), databasePath(data));
   await writeFile(pendingRestorePath(data), '{}');
   await mkdir(journalPath(data));
   await refuseOldFolder(data);

@@ -20,7 +20,7 @@ import {
   type PostgresStore,
 } from '../../../../src/server/platform/database/postgres/store.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import { countOpening } from '../../../../src/server/recovery/reconciler.ts';
+import { openGateAndClearReports } from '../../../../src/server/recovery/reconciler.ts';
 import { waitFor } from '../../../support/cloudhsm.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { pauseAt } from '../../../support/faults.ts';
@@ -49,7 +49,7 @@ async function open(t: TestContext, url: string, options?: Parameters<typeof ope
 function opensGate({ database, gate }: PostgresStore): void {
   database.onGated = async () => {
     const own = gate.connect();
-    await enterGate(own, countOpening).then((head) => gate.pass(head), assert.ifError);
+    await enterGate(own, openGateAndClearReports).then((head) => gate.pass(head), assert.ifError);
     await own.close();
   };
 }

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { type TestContext, test } from 'node:test';
-import { storePath } from '../../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../../src/base/files/data-files.ts';
 import { openDatabase } from '../../../../src/server/platform/database/sqlite/database.ts';
 import { newestSchema, pragma, schemaOf } from '../../../../src/server/platform/database/sqlite/migrate.ts';
 import { PADDING_BYTES, PAGE_SIZE } from '../../../../src/server/platform/database/sqlite/padding.ts';
@@ -117,13 +117,13 @@ test('a rebuild does not begin without space for the copy', async (t) => {
 test('`serve --check` names the missing space beforehand, and counts an unfinished copy as free', async (t) => {
   const source = await alteredStore(t);
   const data = dirname(source);
-  fs.renameSync(source, storePath(data));
+  fs.renameSync(source, databasePath(data));
   const space = { ...fs.statfsSync(data), bsize: 4096, bavail: 1024 };
   using _disk = replaceBuiltin(fs, 'statfsSync', () => space);
   const check = async () =>
     (await findStartProblems(loadSettings({ flags: { data }, env: {}, cwd: data }))).join();
   assert.match(await check(), /needs 5 MiB.* has 4 MiB free/);
-  fs.writeFileSync(`${storePath(data)}.new`, Buffer.alloc(1024 * 1024, 1));
+  fs.writeFileSync(`${databasePath(data)}.new`, Buffer.alloc(1024 * 1024, 1));
   assert.doesNotMatch(await check(), /MiB free/);
 });
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { test } from 'node:test';
 import { SaxesParser } from 'saxes';
-import { storePath } from '../../../../src/base/files/data-files.ts';
+import { databasePath } from '../../../../src/base/files/data-files.ts';
 import { openUnverifiedRows } from '../../../../src/server/platform/database/sqlite/inspect.ts';
 import { listDisks } from '../../../../src/server/services/ec2/index.ts';
 import { presharedKeyOf } from '../../../../src/server/services/ec2/key-holders.ts';
@@ -226,7 +226,7 @@ test(
     await ec2('AttachVolume', attachment(VolumeId));
     const given = await connection(VolumeId);
     await site.use('data');
-    using rows = openUnverifiedRows(storePath(site.path('data')));
+    using rows = openUnverifiedRows(databasePath(site.path('data')));
     const stored = (await listDisks(rows)).find(({ id }) => id === VolumeId)?.attachment ?? assert.fail();
     assert.notDeepEqual(presharedKeyOf(Buffer.from(stored.salt, 'base64'), stored, 0), given.psk);
     assert.deepEqual((await connection(VolumeId)).psk, given.psk);

@@ -11,7 +11,7 @@ import { joinChanges, settingTable } from '../../../../src/server/platform/datab
 import { ClockGuard } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { jobTable } from '../../../../src/server/platform/jobs/job-record.ts';
 import { JobRunner } from '../../../../src/server/platform/jobs/job-runner.ts';
-import type { OperationRow } from '../../../../src/server/platform/service/operation.ts';
+import type { OperationDeclaration } from '../../../../src/server/platform/service/operation.ts';
 import { completeSnapshot, putSnapshotBlock } from '../../../../src/server/services/ebs/operations/index.ts';
 import { Attachments } from '../../../../src/server/services/ec2/attachments.ts';
 import { scheduleFor, Undo } from '../../../../src/server/services/ec2/cleanup.ts';
@@ -216,7 +216,7 @@ async function withSnapshot(t: TestContext, state: SnapshotRecord['state']) {
   const call = newCall({ commit: (change) => rows.commit(change) });
   const depsOf = (onMessage: () => Promise<unknown> = async () => undefined) =>
     ({ rows, clock, ledger, volumeHost: { call: onMessage, callIf: onMessage } }) as unknown as Ec2;
-  const run = async (row: OperationRow<Ec2>, input: object, onMessage?: () => Promise<unknown>) =>
+  const run = async (row: OperationDeclaration<Ec2>, input: object, onMessage?: () => Promise<unknown>) =>
     row.bind(depsOf(onMessage), '').run(input, call, () => found);
   return { rows, found, call, depsOf, run, block: putInput(value.id, 0, blockOf('late')) };
 }

@@ -14,7 +14,7 @@ import {
   verify,
 } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { type KeySpecRow, keySpecs } from '../../../../src/base/aws/key-specs.ts';
+import { type KeySpecProperties, keySpecs } from '../../../../src/base/aws/key-specs.ts';
 import { startKms, type TestKms } from '../../../support/kms.ts';
 import { opensslSigns, opensslVerifies } from '../../../support/openssl.ts';
 import { requirePrograms } from '../../../support/programs.ts';
@@ -57,7 +57,7 @@ async function imported(KeySpec: string, KeyUsage: string, key: Uint8Array, how:
 const signing = ['RSA_2048', 'ECC_NIST_P256', 'ECC_NIST_P384', 'ECC_NIST_P521', 'ECC_SECG_P256K1'] as const;
 for (const spec of signing)
   test(`${spec} signatures interoperate with openssl in both directions`, async () => {
-    const { algorithms, curve }: KeySpecRow = keySpecs[spec];
+    const { algorithms, curve }: KeySpecProperties = keySpecs[spec];
     const KeyId = await create(spec, 'SIGN_VERIFY');
     const publicKey = await publicKeyOf(KeyId);
     const { privateKey } =

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { createHmac, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { type KeySpecRow, keySpecs, supportedSpec } from '../../../../src/base/aws/key-specs.ts';
+import { type KeySpecProperties, keySpecs, supportedSpec } from '../../../../src/base/aws/key-specs.ts';
 import type { KeySpec } from '../../../../src/base/aws/shapes/kms.ts';
 import * as kmsOperations from '../../../../src/server/services/kms/operations/index.ts';
 import { startKms, type TestKms } from '../../../support/kms.ts';
@@ -80,10 +80,10 @@ test('the tests cover every operation that uses a key', () => {
 });
 
 /** To make a long RSA key takes seconds: those are made for one usage. */
-const usagesOf = ({ family, size, algorithms }: KeySpecRow) =>
+const usagesOf = ({ family, size, algorithms }: KeySpecProperties) =>
   Object.keys(algorithms).slice(family === 'rsa' && size > 2048 ? 1 : 0);
 
-for (const [spec, row] of Object.entries<KeySpecRow>(keySpecs))
+for (const [spec, row] of Object.entries<KeySpecProperties>(keySpecs))
   for (const KeyUsage of usagesOf(row))
     test(`${spec} for ${KeyUsage}`, async () => {
       const request = { KeySpec: spec, KeyUsage };
@@ -101,7 +101,7 @@ interface Shown {
   readonly KeyId: string;
   readonly Arn: string;
   readonly KeySpec: KeySpec;
-  readonly KeyUsage: keyof KeySpecRow['algorithms'];
+  readonly KeyUsage: keyof KeySpecProperties['algorithms'];
 }
 
 function refusal(key: Shown, operation: string, { usage, algorithm }: Use): string | undefined {
@@ -109,7 +109,7 @@ function refusal(key: Shown, operation: string, { usage, algorithm }: Use): stri
   if (KeyUsage !== usage) return `${Arn} key usage is ${KeyUsage} which is not valid for ${operation}.`;
   if (operation.startsWith('GenerateDataKey') && spec !== 'SYMMETRIC_DEFAULT')
     return 'You cannot generate a data key with an asymmetric CMK';
-  const { algorithms }: KeySpecRow = keySpecs[spec];
+  const { algorithms }: KeySpecProperties = keySpecs[spec];
   return algorithm === undefined || algorithms[KeyUsage]?.includes(algorithm)
     ? undefined
     : `Algorithm ${algorithm} is incompatible with key spec ${spec}.`;

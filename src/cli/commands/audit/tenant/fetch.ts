@@ -17,11 +17,11 @@ import {
   type Entry,
   EVIDENCE_FORMAT,
   type Evidence,
-  type Head,
+  type EvidenceHeader,
   parseRecord,
   schemas,
 } from '../../../../verify/tenant/evidence.ts';
-import type { Saved } from '../../../../verify/tenant/saved-state.ts';
+import type { SavedLogCheck } from '../../../../verify/tenant/saved-state.ts';
 import { type ApiClient, ApiFailure } from '../../../client/api-client.ts';
 import { Failure } from '../../../terminal/failure.ts';
 
@@ -34,7 +34,11 @@ const pageSchema = Type.Object({ Entries: Type.Array(schemas.entry), Next: Type.
  * Yields the evidence. With `onlyNew`, it begins where the previous verification ended. Rejects with
  * TlogError or Failure.
  */
-export async function* fetchEvidence(client: Client, saved: Saved | undefined, onlyNew = false): Evidence {
+export async function* fetchEvidence(
+  client: Client,
+  saved: SavedLogCheck | undefined,
+  onlyNew = false,
+): Evidence {
   const { head, size } = await fetchHead(client, saved, onlyNew);
   yield head;
   const begin = Math.max(head.First, head.From ?? 0);
@@ -53,7 +57,7 @@ export async function* fetchEvidence(client: Client, saved: Saved | undefined, o
 }
 
 /** Fetches the first record of the evidence, which has a fresh checkpoint. Also returns the log's size. */
-async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: boolean) {
+async function fetchHead(client: Client, saved: SavedLogCheck | undefined, onlyNew: boolean) {
   // The nonce proves freshness: no earlier checkpoint or digest can include this call's event.
   const Nonce = randomUUID();
   // `First` is the index of the oldest retained entry. It is fetched before the checkpoint, so that the
@@ -90,7 +94,12 @@ const digestIn = ({ Body = '' }: Entry) => parseDigest({ body: Buffer.from(Body,
  * Returns the index at which the newest chain of digests begins. `lockholm recover` starts a new chain, which
  * covers the old entries again.
  */
-async function findChain(client: Client, { Earlier }: Head, begin: number, size: number): Promise<number> {
+async function findChain(
+  client: Client,
+  { Earlier }: EvidenceHeader,
+  begin: number,
+  size: number,
+): Promise<number> {
   let start = begin;
   if (Earlier.length === 0) return start;
   for await (const digest of list(client, begin, size, true))

@@ -3,7 +3,7 @@
 import { resolve } from 'node:path';
 import { profileNameOf } from '../../../../base/aws/profiles/resolve.ts';
 import { schemaProblems } from '../../../../base/text/schema.ts';
-import { type Saved, savedSchema } from '../../../../verify/tenant/saved-state.ts';
+import { type SavedLogCheck, savedSchema } from '../../../../verify/tenant/saved-state.ts';
 import type { ApiClient } from '../../../client/api-client.ts';
 import { readState, statePath } from '../../../installation/user-state.ts';
 import { Failure } from '../../../terminal/failure.ts';
@@ -17,8 +17,8 @@ export function savedPath(state: string | undefined, { endpoint, target }: ApiCl
   return state === undefined ? statePath('audit', `${encodeURIComponent(name)}.json`) : resolve(state);
 }
 
-export async function readSaved(path: string): Promise<Saved | undefined> {
-  const saved = await readState<Saved>(path);
+export async function readSaved(path: string): Promise<SavedLogCheck | undefined> {
+  const saved = await readState<SavedLogCheck>(path);
   if (saved === undefined || schemaProblems(savedSchema, saved).length === 0) return saved;
   throw new Failure(
     `${path} was not written by a tenant’s lockholm audit verify. Name another file with --state.`,

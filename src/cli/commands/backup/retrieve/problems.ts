@@ -43,7 +43,7 @@ const problemOf = (cause: Cause, subject: string): Problem => ({
 });
 
 /** Replaces the copier's advice, which is written for a migration, with advice for a retrieval. */
-export function inOwnWords(problem: Problem): Problem {
+export function withRetrievalAdvice(problem: Problem): Problem {
   const cause = causes[problem.cause];
   return cause === undefined ? problem : problemOf(cause, problem.subject);
 }

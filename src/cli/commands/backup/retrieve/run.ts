@@ -37,7 +37,7 @@ import type { ObjectSelection, OpenRetrieval } from './contract.ts';
 import { copySelection } from './copy.ts';
 import { checkExpiry, createBucket, finishBucket, readRules } from './destination.ts';
 import type { RetrieveOptions } from './options.ts';
-import { inOwnWords } from './problems.ts';
+import { withRetrievalAdvice } from './problems.ts';
 
 /** The result, as `--json` prints it. */
 interface Retrieved {
@@ -213,7 +213,7 @@ function jobOf(
     isSourceLockholm: true,
     keyFor: (arn) => arn,
     lockholm: live.lockholm,
-    report: (problem) => problems.report(inOwnWords(problem)),
+    report: (problem) => problems.report(withRetrievalAdvice(problem)),
     onCopied,
     signal,
   };

@@ -6,7 +6,7 @@
 import { asWord, printable, unpadded } from '../../../../base/text/printable.ts';
 import type { KeyShown, PendingRequest } from '../../../../keys/hsm/protocol/quorum.ts';
 import { keyReference } from '../key/describe.ts';
-import { EXPORT_GIVES_UP } from '../key/export-warning.ts';
+import { EXPORT_RISK } from '../key/export-warning.ts';
 import { modeDescription } from '../mode.ts';
 import type { Recipient, ShownRequest } from './recipients.ts';
 
@@ -88,7 +88,7 @@ function exportWording(
       ...more,
       ...(recipient === undefined ? [] : [`Mechanism: ${mechanism}`]),
     ],
-    risk: EXPORT_GIVES_UP,
+    risk: EXPORT_RISK,
   };
 }
 

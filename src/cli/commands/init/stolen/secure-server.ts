@@ -131,7 +131,7 @@ export async function secureServer(
   await runStep('drill', backup, async () => {
     // Promote again to wait for the backup: the call returns once a recovery point has all changes so far.
     await promote();
-    const words = drillText(plan, shareFiles);
+    const words = drillArguments(plan, shareFiles);
     await runAsOperator(plan, ...words).catch((error: unknown) =>
       problems.push(
         `The new backup is not proved: ${messageOf(error)}\n` +
@@ -147,7 +147,10 @@ export async function secureServer(
  * Returns the arguments of the restore drill. It uses the recovery folder's copy of the seal, so that it
  * tests that copy too.
  */
-const drillText = ({ settings, recovery }: RestorePlan, shareFiles: readonly string[]): readonly string[] => [
+const drillArguments = (
+  { settings, recovery }: RestorePlan,
+  shareFiles: readonly string[],
+): readonly string[] => [
   'backup',
   'drill',
   ...(settings.keyHost === null ? ['--seal', join(recovery, SEAL_COPY)] : []),

@@ -13,7 +13,7 @@ import { forEachKey } from './for-each-key.ts';
 import { type KeyHistory, listSource } from './listing.ts';
 import { isMarker, NULL_VERSION, nameOf } from './page.ts';
 import { type KeyPlan, readMarks } from './plan.ts';
-import { Scanning } from './scanning.ts';
+import { CiphertextScan } from './scanning.ts';
 
 const BATCH_KEYS = 100;
 
@@ -27,7 +27,7 @@ export function checkAfterCutover(given: CopyJob, onPair: OnPair | undefined): P
   return withConnections(job, async (open) => {
     const report = (error: unknown) => void reportError(job, error);
     await findLateWrites(open).catch(report);
-    const scanning = job.scanner && (await Scanning.open(open, job.scanner));
+    const scanning = job.scanner && (await CiphertextScan.open(open, job.scanner));
     const compare = job.details && (await openComparison(open).catch(report));
     // The bucket policy may deny listing, so list the bucket only if necessary.
     if (compare === undefined && onPair === undefined && !scanning?.hasOpenRecords) return;

@@ -26,7 +26,7 @@ import {
 } from './headers.ts';
 import { type ListedVersion, NULL_VERSION, nameOf } from './page.ts';
 import { type KeyPlan, replanKey } from './plan.ts';
-import { Scanning } from './scanning.ts';
+import { CiphertextScan } from './scanning.ts';
 import { addToTotals, emptyTotals } from './survey.ts';
 import { payloadOf, SMALL_BYTES, uploadInParts, write } from './upload.ts';
 
@@ -71,7 +71,7 @@ interface Setting {
   /** Updates the tags and locks of earlier copies. */
   readonly review: DetailComparison;
   /** Looks for KMS ciphertexts in the content. */
-  readonly scanning: Scanning | undefined;
+  readonly scanning: CiphertextScan | undefined;
   /** Whether the destination's bucket has versioning enabled. */
   readonly keepsVersions: boolean;
 }
@@ -94,7 +94,7 @@ export class BucketCopy {
       sizes,
       details: await VersionDetails.open(job.origin),
       review: await DetailComparison.open(job),
-      scanning: job.scanner && (await Scanning.open(job, job.scanner)),
+      scanning: job.scanner && (await CiphertextScan.open(job, job.scanner)),
       keepsVersions: versioning.includes('<Status>Enabled<'),
     });
   }

@@ -24,7 +24,7 @@ const START_BYTES = 256 * 1024;
 const OPEN = 'open';
 
 /** Scans the objects of one bucket, and tracks the versions that must be scanned again. */
-export class Scanning {
+export class CiphertextScan {
   readonly #job: OpenJob;
   readonly #scanner: Scanner;
   /**
@@ -41,8 +41,8 @@ export class Scanning {
     this.#recordSource = `unadopted:${job.toBucket}`;
   }
 
-  static async open(job: OpenJob, scanner: Scanner): Promise<Scanning> {
-    const scanning = new Scanning(job, scanner);
+  static async open(job: OpenJob, scanner: Scanner): Promise<CiphertextScan> {
+    const scanning = new CiphertextScan(job, scanner);
     let After: string | undefined;
     do {
       const page = await job.lockholm('ListMigrationRecords', { Source: scanning.#recordSource, After });

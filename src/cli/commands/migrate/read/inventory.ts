@@ -88,7 +88,7 @@ export async function allPages<Page>(
 }
 
 /** The number of concurrent calls. It is low, because the account's applications share its rate limits. */
-const LANES = 4;
+const CONCURRENT_CALLS = 4;
 
 export async function forEachConcurrently<T>(
   all: Iterable<T>,
@@ -98,7 +98,7 @@ export async function forEachConcurrently<T>(
   const lane = async () => {
     for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) await work(next);
   };
-  await Promise.all(Array.from({ length: LANES }, lane)).finally(() => waiting.splice(0));
+  await Promise.all(Array.from({ length: CONCURRENT_CALLS }, lane)).finally(() => waiting.splice(0));
 }
 
 /** Reads a policy's JSON, which IAM sends URL-encoded. Throws if it is not an object. */

@@ -1,5 +1,5 @@
 /** Validates key material that is imported into an HMAC key. */
-import type { SupportedRow } from '../key-material.ts';
+import type { SupportedKeySpec } from '../key-material.ts';
 
 const MAX_KEY_BYTES = 128;
 
@@ -11,5 +11,5 @@ export const isHmacKeySize = (bytes: number, hashBits: number): boolean =>
   bytes >= hashBits / 8 && bytes <= MAX_KEY_BYTES;
 
 /** Returns the material, or undefined if its size is not valid for the key spec. */
-export const importHmacKey = (material: Buffer, { size }: SupportedRow): Buffer | undefined =>
+export const importHmacKey = (material: Buffer, { size }: SupportedKeySpec): Buffer | undefined =>
   isHmacKeySize(material.length, size) ? material : undefined;

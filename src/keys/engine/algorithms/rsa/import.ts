@@ -1,11 +1,15 @@
-import type { SupportedRow } from '../key-material.ts';
+import type { SupportedKeySpec } from '../key-material.ts';
 import { importKeyPair } from '../key-pair.ts';
 
 /**
  * Returns imported material in its stored form, or undefined unless it is a valid RSA private key with the
  * spec's modulus length (KMS developer guide, "Importing key material").
  */
-export const importRsaKey = (material: Buffer, spec: SupportedRow, isReimport = false): Buffer | undefined =>
+export const importRsaKey = (
+  material: Buffer,
+  spec: SupportedKeySpec,
+  isReimport = false,
+): Buffer | undefined =>
   importKeyPair(
     material,
     spec,

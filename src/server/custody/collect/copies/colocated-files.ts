@@ -18,7 +18,7 @@ export const HSM_FILES = 'hsm-files';
 const TOGETHER = 'files in one folder, on one disk or at one provider are taken together';
 
 /** Whether the fact holds only because files are stored together. */
-export const isFromFilesTogether = ({ basis }: Fact): boolean => isAssumed(basis, 'files-together');
+export const isFromColocatedFiles = ({ basis }: Fact): boolean => isAssumed(basis, 'files-together');
 
 interface Context {
   readonly people: People;

@@ -255,13 +255,13 @@ function checkedShare(
 }
 
 /** A field of a declaration that names something on the server, with the valid names (`all`). */
-interface Named {
+interface NameField {
   readonly kind: string;
   readonly all: (known: KnownNames) => readonly string[];
   /** Returns the worst-case replacement for an unknown name. */
   readonly worst: (known: KnownNames) => string;
 }
-const fields: Readonly<Record<string, Named>> = {
+const fields: Readonly<Record<string, NameField>> = {
   host: { kind: 'machine', all: ({ hosts }) => hosts, worst: ({ host }) => host },
   user: { kind: 'user of the server', all: ({ users }) => users, worst: ({ user }) => user },
   process: { kind: 'process', all: ({ processes }) => processes, worst: () => API_PROCESS },

@@ -7,7 +7,7 @@ import { hash } from 'node:crypto';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { JsonObject } from '../../../../base/text/json.ts';
 import { envelopeIncludes, isOwnEvent, parseBody } from '../../../../verify/log/entry.ts';
-import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
+import type { MacInput, RowAuthenticator } from '../../database/rows-contract.ts';
 import type { JournalEntry } from '../contract.ts';
 
 export const ROWS_CHANGED = 'RowsChanged';
@@ -39,7 +39,7 @@ const MAX_MAC_BYTES = 64;
  * Returns the input of a change's MAC. It cannot collide with that of a row, because no table has a slash in
  * its name.
  */
-const macFacts = ({ sequence, rows, after, anchor }: ClaimedChange): MacFacts => ({
+const macFacts = ({ sequence, rows, after, anchor }: ClaimedChange): MacInput => ({
   table: 'log/rows',
   id: 'change',
   version: 1,

@@ -58,7 +58,7 @@ interface Read {
 
 const PAGE = 500;
 /** How many rows an alarm names. */
-const NAMED = 10;
+const MAX_NAMED_ROWS = 10;
 
 /** Wraps a store, checks its deciding rows against the audit log, and tracks the rows that are refused. */
 export class FreshRows {
@@ -337,7 +337,7 @@ export class FreshRows {
     for (const row of differing) this.refused.set(keyOf(row), row);
     if (isUsed && differing.length > 0 && this.mode === 'starting') this.mode = 'held';
     if (fresh.length === 0) return;
-    const rows = fresh.slice(0, NAMED).map(({ kind, table, id }) => `${kind}: ${table} ${id}`);
+    const rows = fresh.slice(0, MAX_NAMED_ROWS).map(({ kind, table, id }) => `${kind}: ${table} ${id}`);
     this.#alarm({ count: fresh.length, rows });
   }
 

@@ -9,7 +9,7 @@ import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { assertDefined } from '../../../../base/ids.ts';
 import { MIB } from '../../../../base/lru-cache.ts';
 import { eventId, SALT_SIZE } from '../../../../verify/log/entry.ts';
-import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
+import type { MacInput, RowAuthenticator } from '../../database/rows-contract.ts';
 import type { EncodedEvent } from '../contract.ts';
 import type { EntryFacts } from '../entry-facts.ts';
 import { ENVELOPE_MAX } from '../event.ts';
@@ -94,9 +94,9 @@ export interface Head {
   readonly imported?: number;
 }
 
-export const blockFacts = (id: string, first: number, header: Uint8Array): MacFacts =>
+export const blockFacts = (id: string, first: number, header: Uint8Array): MacInput =>
   macFacts('log/block', `${id}/${first}`, header);
-export const headFacts = (content: Uint8Array): MacFacts =>
+export const headFacts = (content: Uint8Array): MacInput =>
   macFacts('log/head', 'head', hash('sha256', content, 'buffer'));
 
 /**
@@ -110,7 +110,7 @@ export const macFacts = (table: string, id: string, content: Uint8Array) => ({
   content,
 });
 
-export const macOf = async (authenticator: RowAuthenticator, facts: MacFacts): Promise<Uint8Array> =>
+export const macOf = async (authenticator: RowAuthenticator, facts: MacInput): Promise<Uint8Array> =>
   assertDefined((await authenticator.authenticate([facts]))[0], 'MAC');
 
 export const recordSize = ({ envelope, body }: LogRecord): number =>

@@ -9,7 +9,7 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { storePath } from '../../../../base/files/data-files.ts';
+import { databasePath } from '../../../../base/files/data-files.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import { type JournalEntry, JournalError } from '../contract.ts';
 import { decodeBatch, type Head } from './format.ts';
@@ -97,7 +97,7 @@ export class JournalFiles {
    */
   async waiting(): Promise<readonly JournalEntry[]> {
     const spooled = await readSpool(this.#folder, this.#found?.spooled ?? 0n);
-    const batches = [...spooled, ...(await committedBatches(storePath(dirname(this.#folder))))].sort(byId);
+    const batches = [...spooled, ...(await committedBatches(databasePath(dirname(this.#folder))))].sort(byId);
     await this.#refresh();
     const writers = new WriterStates(this.head);
     return batches

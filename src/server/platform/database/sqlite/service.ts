@@ -25,7 +25,7 @@ import { Writeback } from './writeback.ts';
 import { type Write, Writes } from './writes.ts';
 
 /** The maximum number of writes in one transaction, which bounds the latency of the first write. */
-const GROUP = 512;
+const MAX_GROUP_WRITES = 512;
 
 /**
  * Emptying the write-ahead log (WAL) pauses this long between two steps, in which the thread serves other
@@ -37,7 +37,7 @@ const MAX_BLOCKED_STEPS = 60;
 
 type LongRequest = RequestOf<'erase' | 'eraseAll' | 'close'>;
 /** A request that only reads, and is answered at once. */
-type Question = Exclude<Request, Write | LongRequest>;
+type ReadRequest = Exclude<Request, Write | LongRequest>;
 const isLong = (request: Request): request is LongRequest =>
   request.op === 'erase' || request.op === 'eraseAll' || request.op === 'close';
 const isWrite = (request: Request): request is Write =>
@@ -95,7 +95,8 @@ export class Service {
 
   #handle(batch: readonly Request[]): void {
     const writes = batch.filter(isWrite);
-    for (let at = 0; at < writes.length; at += GROUP) this.#write(writes.slice(at, at + GROUP));
+    for (let at = 0; at < writes.length; at += MAX_GROUP_WRITES)
+      this.#write(writes.slice(at, at + MAX_GROUP_WRITES));
     const replies: Reply[] = [];
     for (const request of batch) {
       if (isWrite(request)) continue;
@@ -116,7 +117,7 @@ export class Service {
     );
   }
 
-  #answer(request: Question): unknown {
+  #answer(request: ReadRequest): unknown {
     switch (request.op) {
       case 'get':
         return this.#reads.get(request.table, request.id);

@@ -60,7 +60,7 @@ export function progressOf(
     const step =
       tamperingStep(stored, hsm, parts, isRateLimited) ??
       exposureStep(stored, hsm, status, parts) ??
-      (isRateLimited ? undefined : stepOf(stored, hsm, status, parts));
+      (isRateLimited ? undefined : routineStep(stored, hsm, status, parts));
     if (step !== undefined) return step;
   }
   return undefined;
@@ -111,7 +111,7 @@ function exposureStep(
  * Returns the next routine update, such as activation, a new cluster key or renewed certificates. Unlike the
  * updates above, these may be postponed by the rate limit.
  */
-function stepOf(
+function routineStep(
   stored: StoredCluster,
   hsm: HsmRecord,
   status: HsmStatus,
@@ -162,7 +162,7 @@ function stepOf(
     const lockedSince = parts.clock.now();
     return change('UpdateCluster', { hsms: changeHsm(cluster.hsms, hsm.id, { lockedSince }) });
   }
-  if (hsm.state !== 'CREATE_IN_PROGRESS' || !isMade(hsm, state)) return undefined;
+  if (hsm.state !== 'CREATE_IN_PROGRESS' || !isCreationComplete(hsm, state)) return undefined;
   const hsms = changeHsm(cluster.hsms, hsm.id, { state: 'ACTIVE' });
   const now = parts.clock.now();
   if (hsm.beginning === 'first') return change('CreateHsm', { hsms });
@@ -183,7 +183,7 @@ function stepOf(
 }
 
 /** Whether the HSM's creation is complete, given the state that it reports. */
-const isMade = (hsm: HsmRecord, state: string | undefined): boolean =>
+const isCreationComplete = (hsm: HsmRecord, state: string | undefined): boolean =>
   state === 'active' || (hsm.beginning === 'first' && (state === 'uninitialized' || state === 'initialized'));
 
 /** Builds an audit event about the cluster and, if `hsmId` is given, one of its HSMs. */

@@ -20,7 +20,7 @@ import type { ClusterRecord } from '../cluster.ts';
 import type { ClusterImage } from '../images/image.ts';
 
 /** The state of one cluster's keys and of its newest backup. */
-export interface SavedCluster extends AccountRegion {
+export interface ClusterBackupStatus extends AccountRegion {
   readonly id: string;
   /** Absent if the cluster has no backup. `created` is in milliseconds since the epoch. */
   readonly backup?: { readonly id: string; readonly created: number };
@@ -45,7 +45,7 @@ export interface SavedCluster extends AccountRegion {
 }
 
 /** The result of backing up clusters. */
-export interface MadeBackups {
+export interface ClusterBackupResults {
   /** All backups that are ready, newest first. */
   readonly backups: readonly BackupRecord[];
   /** Why a cluster could not be backed up, keyed by cluster id. */
@@ -79,7 +79,7 @@ export class ClusterBackups {
   /**
    * Backs up the clusters one at a time. A failure is recorded in `problems` and does not stop the others.
    */
-  async make({ only }: MakeOptions = {}): Promise<MadeBackups> {
+  async make({ only }: MakeOptions = {}): Promise<ClusterBackupResults> {
     const clusters = await this.#clusters(({ id, state, hsms }) =>
       only === undefined ? state === 'ACTIVE' && hsms.length > 0 : id === only && state !== 'DELETED',
     );
@@ -95,12 +95,14 @@ export class ClusterBackups {
    * Returns the backup state of each cluster. `made` is the result of a backup that just ran. Without it,
    * missing keys are searched for only in clusters that have changed.
    */
-  async describe(made?: Pick<MadeBackups, 'backups' | 'problems'>): Promise<readonly SavedCluster[]> {
+  async describe(
+    made?: Pick<ClusterBackupResults, 'backups' | 'problems'>,
+  ): Promise<readonly ClusterBackupStatus[]> {
     const newest = newestOf(made?.backups ?? (await this.#ready()));
     // A deleted cluster is listed only if its backup has just failed.
     const clusters = await this.#clusters(({ id, state }) => state !== 'DELETED' || made?.problems.has(id));
     return Promise.all(
-      clusters.map(async (cluster): Promise<SavedCluster> => {
+      clusters.map(async (cluster): Promise<ClusterBackupStatus> => {
         const { account, region, id, elsewhere } = cluster;
         const { images } = this.#parts.cloudHsm;
         const row = newest.get(id);

@@ -12,7 +12,7 @@ import {
   text,
   type ValueOf,
 } from '../../../../base/aws/operator-shapes.ts';
-import type { SavedCluster } from './cluster-backups.ts';
+import type { ClusterBackupStatus } from './cluster-backups.ts';
 
 export const savedClusterMembers = {
   ClusterId: text,
@@ -47,7 +47,7 @@ export const savedClusterShape = structure(savedClusterMembers, [
 export type ShownSavedCluster = ValueOf<typeof savedClusterShape>;
 
 /** Converts a cluster's backup state to its form in a response. */
-export const shownSavedCluster = (cluster: SavedCluster): ShownSavedCluster => ({
+export const shownSavedCluster = (cluster: ClusterBackupStatus): ShownSavedCluster => ({
   ClusterId: cluster.id,
   AccountId: cluster.account,
   Region: cluster.region,

@@ -1,5 +1,5 @@
 import { joinChanges } from '../../../platform/database/table.ts';
-import { holdingsOf, release } from '../cleanup.ts';
+import { imagesAndGrantsOf, scheduleRemoval } from '../cleanup.ts';
 import { operation } from '../ec2.ts';
 import { onOwnSnapshot } from '../rules/targets.ts';
 import { snapshotTable } from '../tables.ts';
@@ -18,7 +18,7 @@ export const deleteSnapshot = operation('DeleteSnapshot', {
     call.commit(
       joinChanges(
         withShares(snapshotTable.delete(found), found.value, []),
-        release(call, holdingsOf(found.value), call.time),
+        scheduleRemoval(call, imagesAndGrantsOf(found.value), call.time),
       ),
     ),
 });

@@ -1,6 +1,6 @@
 import { ServiceError } from '../../../../base/errors.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { holdingsOf, release } from '../cleanup.ts';
+import { imagesAndGrantsOf, scheduleRemoval } from '../cleanup.ts';
 import { operation } from '../ec2.ts';
 import { onVolume } from '../rules/targets.ts';
 import { volumeTable } from '../tables.ts';
@@ -16,7 +16,10 @@ export const deleteVolume = operation('DeleteVolume', {
     if (attachment)
       throw new ServiceError('VolumeInUse', `Volume ${id} is currently attached to ${attachment.instanceId}`);
     await call.commit(
-      joinChanges(volumeTable.delete(found), release(call, holdingsOf(found.value), call.time)),
+      joinChanges(
+        volumeTable.delete(found),
+        scheduleRemoval(call, imagesAndGrantsOf(found.value), call.time),
+      ),
     );
   },
 });

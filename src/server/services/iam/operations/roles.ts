@@ -24,7 +24,7 @@ const TRUST_ACTION =
  * Validates a trust policy, and refuses one that is open to all users of a shared identity provider. Returns
  * its stored form, in which unique ids replace the ARNs of users and roles.
  */
-async function trustFrom(iam: Iam, account: AccountId, document: string): Promise<string> {
+async function validatedTrustPolicy(iam: Iam, account: AccountId, document: string): Promise<string> {
   const { statements } = requireTrustPolicy(document);
   if (!statements.every(({ action }) => action.values.every((each) => TRUST_ACTION.test(each))))
     throw malformedPolicy('AssumeRole policy may only specify STS AssumeRole actions.');
@@ -51,7 +51,7 @@ export const createRole = operation('CreateRole', {
       attached: [],
       inline: {},
       description: input.Description ?? '',
-      trust: await trustFrom(iam, account, input.AssumeRolePolicyDocument),
+      trust: await validatedTrustPolicy(iam, account, input.AssumeRolePolicyDocument),
       maxSession: input.MaxSessionDuration ?? DEFAULT_SESSION,
       instanceProfiles: [],
       boundary,
@@ -97,7 +97,7 @@ export const updateAssumeRolePolicy = operation('UpdateAssumeRolePolicy', {
   on: namedEntity('role', 'RoleName'),
   readOnly: false,
   async run({ PolicyDocument }, call, role, iam) {
-    const trust = await trustFrom(iam, call.account, PolicyDocument);
+    const trust = await validatedTrustPolicy(iam, call.account, PolicyDocument);
     await call.commit(await iam.directory.change('role', role, { trust }));
   },
 });

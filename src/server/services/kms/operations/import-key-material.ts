@@ -40,7 +40,7 @@ export const importKeyMaterial = onKey('ImportKeyMaterial', {
     const id = materialIdOf(made);
     requireOnePending(key, id);
     const changed = withMaterial(key, id, importedFacts(input, key, id, validTo), call.time);
-    const arrival = await arrivalOf(wrapped, importKey, key, kms);
+    const arrival = await importProvenance(wrapped, importKey, key, kms);
     const response = { KeyId: arnOf(key), KeyMaterialId: id };
     call.record.responseElements = { keyId: response.KeyId, keyMaterialId: id };
     call.record.additionalEventData = {
@@ -103,7 +103,7 @@ function importedFacts(
  * Describes where the material came from, for its history. If an HSM of this server exported the same wrapped
  * bytes, the result has its signed receipt and the places that hold the key.
  */
-async function arrivalOf(wrapped: Uint8Array, importKey: ImportKey, key: KeyRecord, kms: Kms) {
+async function importProvenance(wrapped: Uint8Array, importKey: ImportKey, key: KeyRecord, kms: Kms) {
   const wrappedHash = createHash('sha256').update(wrapped).digest('hex');
   const { publicKeyHash, algorithm } = importKey;
   const receipt = await findExportReceipt(kms.rows, key.account, wrappedHash, publicKeyHash);

@@ -3,7 +3,7 @@
  * the same order as on AWS, so that clients get the same error.
  */
 
-import { type KeySpecRow, keySpecs } from '../../../../base/aws/key-specs.ts';
+import { type KeySpecProperties, keySpecs } from '../../../../base/aws/key-specs.ts';
 import type { KeyUsageType } from '../../../../base/aws/shapes/kms.ts';
 import type { ServiceError } from '../../../../base/errors.ts';
 import type { effects } from '../effects.ts';
@@ -60,6 +60,6 @@ const notForReplica = (arn: string, action: KeyRule['action']): ServiceError =>
 
 /** Returns the algorithms that a key supports, given its spec and usage. */
 export function algorithmsOf({ keySpec, usage }: Pick<KeyRecord, 'keySpec' | 'usage'>): readonly string[] {
-  const { algorithms }: KeySpecRow = keySpecs[keySpec];
+  const { algorithms }: KeySpecProperties = keySpecs[keySpec];
   return algorithms[usage] ?? [];
 }

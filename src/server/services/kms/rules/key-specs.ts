@@ -1,5 +1,5 @@
 /** Validates the key spec, usage and origin of CreateKey. */
-import { type KeyKind, type KeySpecRow, keyKind, keySpecs } from '../../../../base/aws/key-specs.ts';
+import { type KeyKind, type KeySpecProperties, keyKind, keySpecs } from '../../../../base/aws/key-specs.ts';
 import type { KeySpec, KeyUsageType, OriginType } from '../../../../base/aws/shapes/kms.ts';
 import { unsupported, validationError } from '../errors.ts';
 
@@ -25,7 +25,7 @@ export function requireKind(spec: KeySpec, usage: KeyUsageType | undefined): Key
  * requested and the spec does not allow that.
  */
 export function requireSpecOrigin(spec: KeySpec, origin: OriginType, multiRegion: boolean): void {
-  const row: KeySpecRow = keySpecs[spec];
+  const row: KeySpecProperties = keySpecs[spec];
   if (!row.origins.includes(origin))
     throw unsupported(`Keys of spec ${spec} cannot have the origin ${origin}.`);
   if (multiRegion && !row.multiRegion) throw unsupported(`Keys of spec ${spec} cannot be multi-Region keys.`);

@@ -4,7 +4,7 @@
  * fsx, lex, mq, workmail and workspaces, for which no real key was available to compare.
  */
 
-interface ManagedServiceRow {
+interface ManagedServiceInfo {
   /** The service, as the policy names it. */
   readonly name: string;
   /** The protected data, as worded in the key's description. */
@@ -19,7 +19,7 @@ interface ManagedServiceRow {
 
 const isPredefined = true;
 
-const services: Readonly<Record<string, ManagedServiceRow>> = {
+const services: Readonly<Record<string, ManagedServiceInfo>> = {
   acm: { name: 'ACM', protects: 'ACM private keys' },
   backup: { name: 'Backup', protects: 'Backup data' },
   cloud9: { name: 'Cloud9', protects: 'Cloud9 data' },
@@ -60,7 +60,7 @@ const services: Readonly<Record<string, ManagedServiceRow>> = {
   xray: { name: 'X-Ray', protects: 'X-Ray data', isPredefined },
 };
 
-export interface ManagedService extends ManagedServiceRow {
+export interface ManagedService extends ManagedServiceInfo {
   readonly id: string;
 }
 

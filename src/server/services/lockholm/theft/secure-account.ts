@@ -43,7 +43,7 @@ import {
   findExternalPermissions,
   findUnconfirmedRecipient,
 } from './external-permissions.ts';
-import { canRotateAway } from './stolen-keys.ts';
+import { canRotateStolenMaterial } from './stolen-keys.ts';
 
 const operation = operationsOf<typeof model, Pick<Parts, 'rows' | 'engine' | 'clock' | 'guard' | 'live'>>();
 
@@ -192,7 +192,11 @@ async function describeKey(rows: Rows, { id, value }: Stored<AccessKey>) {
 async function findKeysToRotate(rows: Rows, theft: Theft, account: AccountId): Promise<readonly string[]> {
   const arns: string[] = [];
   for await (const { value: key } of scanAll(rows, keyTable, `${account}/`))
-    if (key.state === 'Enabled' && regionsOf(key).primary === key.region && canRotateAway(theft, key))
+    if (
+      key.state === 'Enabled' &&
+      regionsOf(key).primary === key.region &&
+      canRotateStolenMaterial(theft, key)
+    )
       arns.push(arnOf(key));
   return arns;
 }

@@ -7,7 +7,7 @@ import { stolenBefore, type Theft } from '../../../platform/auth/theft.ts';
 import { hasOnDemandRotationLeft, type KeyRecord } from '../../kms/index.ts';
 
 /** Whether `RotateKeyOnDemand` would replace the key's stolen material. */
-export const canRotateAway = (theft: Theft, key: KeyRecord): boolean =>
+export const canRotateStolenMaterial = (theft: Theft, key: KeyRecord): boolean =>
   key.manager === 'CUSTOMER' &&
   key.origin === 'AWS_KMS' &&
   key.keySpec === 'SYMMETRIC_DEFAULT' &&

@@ -81,7 +81,7 @@ export interface WrappedDataKey {
 /** Generates and unwraps data keys under the S3 root keys, by calling the key engine. */
 export class S3Roots {
   readonly #parts: S3RootParts;
-  readonly #encoded = new WeakMap<Stored<S3Root>, ReturnType<typeof bound>>();
+  readonly #encoded = new WeakMap<Stored<S3Root>, ReturnType<typeof encodeRootForEngine>>();
 
   constructor(parts: S3RootParts) {
     this.#parts = parts;
@@ -92,7 +92,10 @@ export class S3Roots {
     const first = (await this.#find(account)) ?? (await this.#createFirst(account));
     const root = first.value.current?.id;
     const stored = root === undefined ? first : await this.#find(`${account}/${root}`);
-    const { binding, token } = this.#encoded.getOrInsertComputed(assertDefined(stored, 'S3 root'), bound);
+    const { binding, token } = this.#encoded.getOrInsertComputed(
+      assertDefined(stored, 'S3 root'),
+      encodeRootForEngine,
+    );
     const request = { binding, token, context: canonicalContext(context) };
     return { ...(await this.#parts.engine.call('generateS3DataKey', request)), root };
   }
@@ -105,7 +108,7 @@ export class S3Roots {
     const id = first.value.current === undefined ? first.value.id : rootIdOf(wrapped);
     // If the account has no such root, the engine refuses the data key like any other damaged one.
     const root = id === first.value.id ? first : ((await this.#find(`${account}/${id}`)) ?? first);
-    const { binding, token } = this.#encoded.getOrInsertComputed(root, bound);
+    const { binding, token } = this.#encoded.getOrInsertComputed(root, encodeRootForEngine);
     const request = { binding, token, wrapped, context: canonicalContext(context) };
     return (await this.#parts.engine.call('unwrapS3DataKey', request)).plaintext;
   }
@@ -163,7 +166,7 @@ const rootIdOf = (wrapped: Uint8Array): string =>
 /**
  * Encodes a root key for the engine. The result is cached, so the bytes are copied out of Node's buffer pool.
  */
-const bound = ({ id, value }: Stored<S3Root>) => ({
+const encodeRootForEngine = ({ id, value }: Stored<S3Root>) => ({
   binding: new Uint8Array(encodeBinding(s3RootBinding(accountOfRoot(id), value))),
   token: new Uint8Array(Buffer.from(value.token, 'base64')),
 });

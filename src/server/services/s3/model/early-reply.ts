@@ -9,7 +9,7 @@ import { orderOfId } from './versions/version-rows.ts';
 /**
  * Returns the error for a request that lost a race. SDKs retry SlowDown, even in a response with status 200.
  */
-export const superseded = (): RestXmlError =>
+export const lostRaceError = (): RestXmlError =>
   new RestXmlError(
     503,
     'SlowDown',
@@ -28,7 +28,7 @@ export class EarlyReply {
    */
   offer(headers: readonly string[], version?: string): void {
     if (!this.#isSent) [this.#headers, this.#version] = [headers, version];
-    else if (headers.join('\n') !== this.#headers?.join('\n')) throw superseded();
+    else if (headers.join('\n') !== this.#headers?.join('\n')) throw lostRaceError();
   }
 
   /** Returns the headers to send now, or undefined if the response must wait. */
@@ -50,7 +50,7 @@ export class EarlyReply {
     const sent = this.#version;
     if (!this.#isSent || sent === next) return next;
     // A later `next` means that another version was committed after the id was sent.
-    if (sent === undefined || next === undefined || orderOfId(sent) < orderOfId(next)) throw superseded();
+    if (sent === undefined || next === undefined || orderOfId(sent) < orderOfId(next)) throw lostRaceError();
     return sent;
   }
 }

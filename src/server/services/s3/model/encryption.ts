@@ -135,7 +135,7 @@ function parseContext(text: string): Context {
  * Returns the client's encryption context with the ARN added. Throws InvalidArgument if it already has
  * another ARN.
  */
-export function contextOf(arn: string, given: Context | undefined): Context {
+export function encryptionContextWithArn(arn: string, given: Context | undefined): Context {
   const own = given?.[CONTEXT_KEY];
   if (own !== undefined && own !== arn)
     throw invalidArgument(

@@ -186,7 +186,7 @@ export async function lockReply(
 }
 
 /** Formats an Object Lock setting for the audit log. */
-export const lockFacts = ({ retention, hold }: ObjectLock) => ({
+export const lockAuditFields = ({ retention, hold }: ObjectLock) => ({
   ...(retention && { mode: retention.mode, retainUntilDate: new Date(retention.until).toISOString() }),
   ...(hold !== undefined && { legalHold: hold ? 'ON' : 'OFF' }),
 });

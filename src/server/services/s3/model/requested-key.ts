@@ -15,7 +15,7 @@
 
 import type { ConditionValues } from '../../../../base/aws/call.ts';
 import { parseKmsArn } from '../../../../base/ids.ts';
-import { superseded } from './early-reply.ts';
+import { lostRaceError } from './early-reply.ts';
 
 /** The KMS key of one write. Its name is resolved at most once, and only if a policy tests the key. */
 export class RequestedKey {
@@ -45,7 +45,7 @@ export class RequestedKey {
   /** Records the key that KMS used. Rejects with SlowDown if policies saw a different key. */
   async confirm(keyArn: string): Promise<void> {
     this.#seen ??= Promise.resolve(keyArn);
-    if ((await this.#seen) !== keyArn) throw superseded();
+    if ((await this.#seen) !== keyArn) throw lostRaceError();
   }
 }
 

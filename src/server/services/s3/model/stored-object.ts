@@ -24,7 +24,7 @@ import { PartsReader, partsWithin } from '../envelope/parts-reader.ts';
 import { ObjectReader } from '../envelope/reader.ts';
 import { DeletedKey, deleteMarkerNotAllowed, noSuchKey, noSuchVersion } from '../errors.ts';
 import { type Opener, openCustomerKey, refuseCustomerKey } from './customer-key.ts';
-import { checkKmsSignature, contextOf } from './encryption.ts';
+import { checkKmsSignature, encryptionContextWithArn } from './encryption.ts';
 import { bucketArn, CONTEXT_KEY, type ObjectName, objectArn } from './names.ts';
 import {
   bindingOf,
@@ -139,7 +139,7 @@ export async function openKey(
   // Use the bucket's Region, where its KMS keys are. A copy may be requested in another Region.
   const facts = { caller: call.caller, region: bucket.value.region };
   const { account } = bucket.value;
-  const opened = await s3.keys.open(binding, account, wrap, contextOf(arn, context), facts);
+  const opened = await s3.keys.open(binding, account, wrap, encryptionContextWithArn(arn, context), facts);
   if (wrap.by === 's3-root' || wrap.outer === undefined) return opened;
   const bucketContext = { [CONTEXT_KEY]: bucketArn(bucket.id) };
   try {

@@ -9,7 +9,7 @@ import { invalidPartOrder, invalidRequest, noSuchUpload } from '../errors.ts';
 import { checksumHeaders, checksumXml, givenChecksum } from '../model/body-checksums.ts';
 import { conditionActions, parseSize, type WriteConditions, writeConditions } from '../model/conditions.ts';
 import { customerKeyHeaders, customerKeyReply } from '../model/customer-key.ts';
-import { superseded } from '../model/early-reply.ts';
+import { lostRaceError } from '../model/early-reply.ts';
 import { encryptionReply } from '../model/encryption.ts';
 import { expirationReply } from '../model/lifecycle/expiry.ts';
 import {
@@ -169,7 +169,7 @@ async function completedBefore(input: Input, target: S3Target, call: S3Call, s3:
   const { etag } = described.head;
   if (etag !== etagOfParts(input.parts)) throw noSuchUpload(input.upload);
   const { checksum } = await readStoredChecksums(described, bucket, target, call, s3);
-  if (target.early && target.early.settle(row.value.version) !== row.value.version) throw superseded();
+  if (target.early && target.early.settle(row.value.version) !== row.value.version) throw lostRaceError();
   return answer(input, target, described.head, row.value, s3, checksum);
 }
 

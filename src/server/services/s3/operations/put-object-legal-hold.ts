@@ -2,7 +2,7 @@ import { assertDefined } from '../../../../base/ids.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
-import { lockFacts, missingLockConfiguration } from '../model/lock.ts';
+import { lockAuditFields, missingLockConfiguration } from '../model/lock.ts';
 import { changeObject } from '../model/versions/version-change.ts';
 import { versionIdOf } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
@@ -45,7 +45,7 @@ export const putObjectLegalHold = operation<Input>('PutObjectLegalHold', {
           versionId: versionIdOf(value),
           // The unique id of the content. It identifies the version even if the version id `null` is reused.
           generation: value.generation,
-          objectLock: lockFacts(lock),
+          objectLock: lockAuditFields(lock),
         };
         return { ...value, lock };
       },

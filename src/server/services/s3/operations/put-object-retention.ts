@@ -7,7 +7,7 @@ import {
   bypassHeaders,
   checkFuture,
   checkRetention,
-  lockFacts,
+  lockAuditFields,
   missingLockConfiguration,
   parseDate,
   parseMode,
@@ -57,7 +57,7 @@ export const putObjectRetention = operation<Input>('PutObjectRetention', {
         versionId: versionIdOf(value),
         // The unique id of the content. It identifies the version even if the version id `null` is reused.
         generation: value.generation,
-        objectLock: lockFacts(lock),
+        objectLock: lockAuditFields(lock),
       };
       return { ...value, lock };
     };

@@ -9,8 +9,8 @@
 import { assertDefined } from '../../../../base/ids.ts';
 import { isConflict } from '../../../platform/database/conflict.ts';
 import { accessDenied, invalidArgument } from '../errors.ts';
-import { superseded } from '../model/early-reply.ts';
-import { checkKmsSignature, contextOf, encryptionConditions } from '../model/encryption.ts';
+import { lostRaceError } from '../model/early-reply.ts';
+import { checkKmsSignature, encryptionConditions, encryptionContextWithArn } from '../model/encryption.ts';
 import { bucketArn, objectArn } from '../model/names.ts';
 import { Obstacle, type Outcome, type Result } from '../model/rekey/obstacle.ts';
 import type { Rekey } from '../model/rekey/planner.ts';
@@ -80,7 +80,7 @@ export const rekeyObjects = operation<Input>('RekeyObjects', {
     try {
       return answer(await rekeyPage(rekey, position));
     } catch (error) {
-      throw isConflict(error) ? superseded() : error;
+      throw isConflict(error) ? lostRaceError() : error;
     }
   },
 });
@@ -144,7 +144,7 @@ async function beginPass(rekey: Rekey): Promise<string | undefined> {
 async function findDestination({ bucket, keyId, prefix, may, call, s3 }: Rekey): Promise<string | undefined> {
   if (keyId === undefined) return undefined;
   const arn = bucket.value.encryption.bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, `${prefix}*`);
-  const context = contextOf(arn, undefined);
+  const context = encryptionContextWithArn(arn, undefined);
   if (prefix === '') return (await s3.keys.currentMaterial(call, keyId, context)).keyArn;
   // A recorded move makes concurrent uploads retry, so return a key to record only if the caller is allowed
   // to move objects.

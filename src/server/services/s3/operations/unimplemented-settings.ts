@@ -80,7 +80,7 @@ const settings: readonly Setting[] = [
   },
 ];
 
-export const unchangedSettings: readonly S3Operation[] = settings.map(
+export const unimplementedSettingReads: readonly S3Operation[] = settings.map(
   ({ name, marker, requires, query, action, answer }) =>
     operation(name, {
       method: 'GET',

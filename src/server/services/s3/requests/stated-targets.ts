@@ -30,7 +30,7 @@ interface Write {
  * Returns the additional permission checks (targets), or none for an ordinary request. `target` is the check
  * for the write itself.
  */
-export function statedTargets(
+export function migrationWriteTargets(
   head: HttpHead,
   target: Target,
   write: Write,

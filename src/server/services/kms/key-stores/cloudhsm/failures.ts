@@ -18,7 +18,11 @@ export interface ConnectionFailure {
  * Maps HSM errors to connection error codes. If HSMs fail for several reasons, the first reason in this list
  * is reported.
  */
-const meanings: readonly (readonly [HsmErrorCode, ConnectionErrorCodeType, passing: boolean])[] = [
+const connectionCodesByHsmError: readonly (readonly [
+  HsmErrorCode,
+  ConnectionErrorCodeType,
+  passing: boolean,
+])[] = [
   ['wrong-credential', 'INVALID_CREDENTIALS', false],
   ['too-many-tries', 'USER_LOCKED_OUT', true],
   ['user-not-found', 'USER_NOT_FOUND', false],
@@ -34,7 +38,7 @@ const INTERNAL = { code: 'INTERNAL_ERROR', passing: true } as const;
 
 /** Reduces the errors of a cluster's HSMs to the one failure that is reported to the tenant. */
 export function connectionFailure(errors: readonly HsmError[]): ConnectionFailure {
-  for (const [hsmCode, code, passing] of meanings) {
+  for (const [hsmCode, code, passing] of connectionCodesByHsmError) {
     const error = errors.find((each) => each.code === hsmCode);
     if (error !== undefined) return { code, passing, message: error.message };
   }

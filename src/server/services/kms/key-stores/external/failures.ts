@@ -6,7 +6,7 @@
 import type { ConnectionErrorCodeType } from '../../../../../base/aws/shapes/kms.ts';
 import { ServiceError } from '../../../../../base/errors.ts';
 
-interface FailureRow {
+interface FailureMapping {
   /** The message for the KMS caller. The proxy's own message is never shown, because it is not trusted. */
   readonly message: string;
   /**
@@ -97,7 +97,7 @@ const rows = {
     message: 'The ciphertext or the encryption context is corrupted, missing, or otherwise invalid.',
     isRefusal: true,
   },
-} as const satisfies Readonly<Record<string, FailureRow>>;
+} as const satisfies Readonly<Record<string, FailureMapping>>;
 
 export type FailureKind = keyof typeof rows;
 export const failureKinds = Object.keys(rows) as readonly FailureKind[];
@@ -121,7 +121,7 @@ export const failuresByErrorName: ReadonlyMap<unknown, FailureKind> = new Map([
 export class ProxyFailure extends Error {
   override readonly name = 'ProxyFailure';
   readonly kind: FailureKind;
-  readonly #row: FailureRow;
+  readonly #row: FailureMapping;
 
   constructor(kind: FailureKind, detail: string = kind) {
     super(detail);

@@ -17,7 +17,9 @@ import { type BucketRow, blockSettings, type PublicAccessBlock } from '../rows.t
 import type { S3Call } from '../s3.ts';
 
 /** Builds the settings by calling `isOn` for each of them. */
-const blockOf = (isOn: (name: (typeof blockSettings)[number]) => boolean): PublicAccessBlock => ({
+const buildPublicAccessBlock = (
+  isOn: (name: (typeof blockSettings)[number]) => boolean,
+): PublicAccessBlock => ({
   BlockPublicAcls: isOn('BlockPublicAcls'),
   IgnorePublicAcls: isOn('IgnorePublicAcls'),
   BlockPublicPolicy: isOn('BlockPublicPolicy'),
@@ -25,12 +27,12 @@ const blockOf = (isOn: (name: (typeof blockSettings)[number]) => boolean): Publi
 });
 
 /** The default for new buckets, as on AWS since April 2023. */
-const everythingBlocked = blockOf(() => true);
+const everythingBlocked = buildPublicAccessBlock(() => true);
 
 /** Parses the body of PutPublicAccessBlock. Omitted settings are off. */
 export function parsePublicAccessBlock(body: Buffer): PublicAccessBlock {
   const given = parseXml(body, 'PublicAccessBlockConfiguration').only(...blockSettings);
-  return blockOf((name) => given.one(name)?.token.toLowerCase() === 'true');
+  return buildPublicAccessBlock((name) => given.one(name)?.token.toLowerCase() === 'true');
 }
 
 /** Returns the body of a GetPublicAccessBlock response. */

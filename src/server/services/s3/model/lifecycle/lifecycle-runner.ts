@@ -113,7 +113,7 @@ export async function runLifecycles(parts: LifecycleParts, done = new Map<string
 }
 
 /** A version that has expired. */
-interface Due {
+interface ExpiredVersion {
   readonly key: string;
   readonly row: StoredVersion;
   readonly rule: string;
@@ -130,7 +130,7 @@ class BucketRun {
   readonly #bucket: StoredBucket;
   readonly #rules: readonly LifecycleRule[];
   readonly #now: number;
-  #due: Due[] = [];
+  #due: ExpiredVersion[] = [];
   #read = 0;
 
   constructor(parts: LifecycleParts, bucket: StoredBucket, rules: readonly LifecycleRule[], now: number) {
@@ -290,7 +290,7 @@ class BucketRun {
     return { key, size: value.size, tags };
   }
 
-  async #add(due: Due): Promise<void> {
+  async #add(due: ExpiredVersion): Promise<void> {
     this.#due.push(due);
     if (this.#due.length >= BATCH) await this.#flush();
   }
@@ -303,14 +303,14 @@ class BucketRun {
   }
 
   /** Expires a batch in one commit. Objects that have changed since the scan are left for a later run. */
-  async #expire(due: readonly Due[]): Promise<void> {
+  async #expire(due: readonly ExpiredVersion[]): Promise<void> {
     const { s3, commit } = this.#parts;
     const bucket = await getBucket(s3.rows, this.#bucket.id);
     // Skip the batch if the bucket's row (and so its MAC) has changed, because the owner may have corrected
     // the rules. The next run uses the new ones.
     if (bucket?.mac !== this.#bucket.mac) return;
     const changes: VersionChange[] = [];
-    const ended: Due[] = [];
+    const ended: ExpiredVersion[] = [];
     for (const [key, ofKey] of Map.groupBy(due, (each) => each.key)) {
       const prepared = await this.#prepare(bucket, key, ofKey).catch(ignoreDamage);
       if (prepared === undefined) continue;
@@ -330,9 +330,9 @@ class BucketRun {
    * Returns the change that expires the due versions of one object key, or undefined if all of them have
    * changed since the scan.
    */
-  async #prepare(bucket: StoredBucket, key: string, due: readonly Due[]) {
+  async #prepare(bucket: StoredBucket, key: string, due: readonly ExpiredVersion[]) {
     const change = await VersionChange.begin(bucket, key, this.#parts.s3.rows);
-    const found: Due[] = [];
+    const found: ExpiredVersion[] = [];
     for (const each of due) if (await this.#isUnchanged(each, change)) found.push(each);
     if (found.length === 0) return undefined;
     if (found.some(({ isCurrent }) => isCurrent) && bucket.value.versioning !== undefined)
@@ -341,7 +341,7 @@ class BucketRun {
     return { change, found };
   }
 
-  async #isUnchanged({ row, isCurrent }: Due, { current }: VersionChange): Promise<boolean> {
+  async #isUnchanged({ row, isCurrent }: ExpiredVersion, { current }: VersionChange): Promise<boolean> {
     const now = isCurrent ? current : await this.#parts.s3.rows.get(versionTable, row.id);
     return now?.mac === row.mac;
   }

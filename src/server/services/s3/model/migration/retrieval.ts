@@ -16,7 +16,7 @@ import type { HttpHead } from '../../../../../base/net/http-head.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { settingTable } from '../../../../platform/database/table.ts';
 import { accessDenied, invalidArgument } from '../../errors.ts';
-import { contextOf, type RequestedEncryption } from '../encryption.ts';
+import { encryptionContextWithArn, type RequestedEncryption } from '../encryption.ts';
 import { bucketArn, objectArn } from '../names.ts';
 import type { StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
@@ -134,5 +134,5 @@ export async function requireOldKey(
   if (wrap === undefined) return;
   const { bucket } = await requireRetrieval(retrieved, object, call.time, s3.rows);
   const arn = wrap.of === 'bucket' ? bucketArn(bucket) : objectArn(bucket, object.key);
-  await s3.keys.checkDataKey(call, wrap, contextOf(arn, context));
+  await s3.keys.checkDataKey(call, wrap, encryptionContextWithArn(arn, context));
 }

@@ -9,7 +9,7 @@ import type { Algorithm } from '../../content/digests.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import { type PartMetadata, sealPartMetadata } from '../../envelope/part-list.ts';
 import { type BodyChecks, digestsFor } from '../body-checksums.ts';
-import { superseded } from '../early-reply.ts';
+import { lostRaceError } from '../early-reply.ts';
 import { bindingOf, type CopiedFrom } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import { type Body, etagOf, reserveSpace, writeSealed } from '../storage/write.ts';
@@ -95,7 +95,7 @@ async function replacePart(
     const open = await requireUpload(target, upload.id.slice(-32), s3.rows);
     // If the upload's row has changed, a re-encryption has replaced the key that this part was encrypted
     // with. The error makes the client send the part again.
-    if (open.mac !== upload.mac) throw superseded();
+    if (open.mac !== upload.mac) throw lostRaceError();
     const stored = await s3.rows.get(partTable, id);
     const content = joinChanges(
       await s3.content.adopt(value.generation),

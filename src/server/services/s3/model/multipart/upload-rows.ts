@@ -58,7 +58,7 @@ export type StoredUpload = Stored<UploadRow>;
  *
  * @param owner The account that owns the bucket.
  */
-export function exposureOf({ created, rekeyed = created, wrap }: UploadRow, owner: string) {
+export function uploadKeyExposure({ created, rekeyed = created, wrap }: UploadRow, owner: string) {
   const accounts = wrap.by === 'kms' ? [owner, accountInArn(wrap.keyArn) ?? owner] : [];
   return { since: rekeyed, accounts };
 }

@@ -10,7 +10,7 @@ import type { RowsChange } from '../../../../platform/database/rows-contract.ts'
 import { joinChanges } from '../../../../platform/database/table.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
 import { materialOf } from '../earlier-keys.ts';
-import { superseded } from '../early-reply.ts';
+import { lostRaceError } from '../early-reply.ts';
 import { bucketTable, getBucket } from '../rows.ts';
 import type { NewContent } from './new-content.ts';
 import type { Rekey } from './planner.ts';
@@ -63,7 +63,7 @@ export async function commitReplacements(
     }
     if (!isConflict(error)) throw error;
     await s3.catchUp?.();
-    throw (await getBucket(s3.rows, bucket.id))?.mac === bucket.mac ? error : superseded();
+    throw (await getBucket(s3.rows, bucket.id))?.mac === bucket.mac ? error : lostRaceError();
   }
   keep(replacements);
 }

@@ -17,7 +17,7 @@ import type { BulkClaim } from '../../../../platform/service/platform.ts';
 import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
 import type { S3Action } from '../effects.ts';
-import { contextOf, encryptionConditions } from '../encryption.ts';
+import { encryptionConditions, encryptionContextWithArn } from '../encryption.ts';
 import { BYPASS_ACTION, isLocked } from '../lock.ts';
 import { bucketArn, objectArn } from '../names.ts';
 import type { BucketEncryption, ObjectRow, StoredBucket } from '../rows.ts';
@@ -114,7 +114,7 @@ export class Planner {
     const arn = bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, key);
     const material =
       this.#materials.get(keyId) ??
-      (await s3.keys.currentMaterial(call, keyId, contextOf(arn, head.context)));
+      (await s3.keys.currentMaterial(call, keyId, encryptionContextWithArn(arn, head.context)));
     this.#materials.set(keyId, material);
     if (material.isSuperseded)
       throw new Obstacle('The key’s newest material is not in the backup yet. Run this again once it is.');

@@ -10,7 +10,7 @@
 
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
-import { contextOf } from '../encryption.ts';
+import { encryptionContextWithArn } from '../encryption.ts';
 import type { EncryptionChoice } from '../encryption-choice.ts';
 import { bucketArn, objectArn } from '../names.ts';
 import type { Rekeys, StoredBucket } from '../rows.ts';
@@ -76,7 +76,7 @@ async function hasNewestMaterial(
   const byRoot = wrap.by === 's3-root' ? wrap : wrap.outer;
   if (byRoot && byRoot.root !== (await keys.currentRoot(value.account))) return false;
   if (wrap.by === 's3-root') return true;
-  const bound = contextOf(wrap.of === 'bucket' ? bucketArn(id) : objectArn(id, key), context);
+  const bound = encryptionContextWithArn(wrap.of === 'bucket' ? bucketArn(id) : objectArn(id, key), context);
   // If KMS refuses the key now, the client's retry gets that error.
   const newest = await keys.currentMaterial(call, wrap.keyArn, bound).catch(() => undefined);
   return newest?.materialId === wrap.materialId;

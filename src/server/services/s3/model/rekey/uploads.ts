@@ -17,11 +17,11 @@ import { openPartMetadata, sealPartMetadata } from '../../envelope/part-list.ts'
 import { inheritKeys } from '../earlier-keys.ts';
 import { newLock } from '../lock.ts';
 import {
-  exposureOf,
   type PartRow,
   partTable,
   type StoredPart,
   type StoredUpload,
+  uploadKeyExposure,
   uploadTable,
 } from '../multipart/upload-rows.ts';
 import {
@@ -88,7 +88,7 @@ async function planUpload(
   const head = await uploadMetadata(bucket, key, upload, s3);
   const { created: modified, head: sealedMetadata } = upload.value;
   const lock = newLock(bucket.value.lock, upload.value.lock, s3.clock.now());
-  const { since, accounts } = exposureOf(upload.value, bucket.value.account);
+  const { since, accounts } = uploadKeyExposure(upload.value, bucket.value.account);
   const candidate = {
     ...upload.value,
     ...(lock && { lock }),

@@ -30,7 +30,7 @@ import { endStream, startStream } from '../../envelope/sealed-file.ts';
 import { innerSize, sealInner } from '../../envelope/two-layers.ts';
 import { type BodyChecks, checkDigests, digestsFor } from '../body-checksums.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
-import { checkKmsSignature, contextOf, MANAGED_KEY, usesBucketKey } from '../encryption.ts';
+import { checkKmsSignature, encryptionContextWithArn, MANAGED_KEY, usesBucketKey } from '../encryption.ts';
 import type { EncryptionChoice, ObjectEncryption } from '../encryption-choice.ts';
 import { bucketArn, CONTEXT_KEY, objectArn } from '../names.ts';
 import { bindingOf, type StoredBucket } from '../rows.ts';
@@ -196,7 +196,10 @@ export async function wrapUnderKms(
   { keys }: Pick<S3, 'keys'>,
 ): Promise<Extract<Wrap, { readonly by: 'kms' }>> {
   checkKmsSignature(call);
-  const bound = contextOf(bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, key), context);
+  const bound = encryptionContextWithArn(
+    bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, key),
+    context,
+  );
   const binding = bindingOf(bucket.id, key, generation);
   const made = await keys.wrapByKms(objectKey, binding, kmsKey, bound, call);
   return { ...made, ...(bucketKey && { of: 'bucket' }) };
@@ -227,9 +230,9 @@ export async function writeSealed(
   return { ...sealed, ...(await plaintext) };
 }
 
-type Described = Pick<SealedContent, 'manifest' | 'checksums'>;
+type PlaintextSummary = Pick<SealedContent, 'manifest' | 'checksums'>;
 
-function describe(size: number, { md5, checksums }: BodyDigests): Described {
+function describe(size: number, { md5, checksums }: BodyDigests): PlaintextSummary {
   const [checksum] = checksums;
   const manifest = { size, ...(md5 !== undefined && { md5 }), ...(checksum && { checksum }) };
   return { manifest, checksums };
@@ -239,9 +242,9 @@ function describe(size: number, { md5, checksums }: BodyDigests): Described {
 function sealedBody(
   { payload, checks, digests, reservation, ...place }: BodyToSeal,
   objectKey: ObjectKey,
-): { readonly inner: BodyToSeal; readonly plaintext: Promise<Described> } {
+): { readonly inner: BodyToSeal; readonly plaintext: Promise<PlaintextSummary> } {
   const digester = createBodyDigester(digests);
-  const plaintext = Promise.withResolvers<Described>();
+  const plaintext = Promise.withResolvers<PlaintextSummary>();
   async function* digested(): AsyncGenerator<Buffer> {
     for await (const piece of payload) {
       await reservation?.grow(piece.length);

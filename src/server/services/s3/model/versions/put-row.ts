@@ -14,7 +14,7 @@ import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
 import { conditionalConflict, noSuchBucket, noSuchKey } from '../../errors.ts';
 import { checkWrite, type WriteConditions } from '../conditions.ts';
 import { keysAfterWrite, recordMaterial, recordSource } from '../earlier-keys.ts';
-import { lockFacts, newLock } from '../lock.ts';
+import { lockAuditFields, newLock } from '../lock.ts';
 import { prepareCopy } from '../migration/copy-marks.ts';
 import type { SourceVersion } from '../migration/source-version.ts';
 import type { Joined } from '../multipart/join-parts.ts';
@@ -173,7 +173,7 @@ async function replaceRow(
     call.record.additionalEventData = {
       ...call.record.additionalEventData,
       versionId: versionIdOf(value),
-      objectLock: lockFacts(lock),
+      objectLock: lockAuditFields(lock),
     };
   const others = copy ? joinChanges(uploadRemoval, copy.change) : uploadRemoval;
   const more = packed
