@@ -5,6 +5,8 @@
  * The state has *domain keys*, which encrypt stored secrets (*tokens*), a *row key*, which authenticates
  * database rows, and *session keys*, from which the secrets of STS sessions are derived. Its *epoch* is a
  * version number that only rises. An engine that has no state yet is *sealed*.
+ *
+ * *The seal* is the file that protects the root key. To *seal* a state is to encrypt it under the root key.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE } from '../../base/crypto/gcm.ts';
@@ -78,7 +80,8 @@ export class Domain {
   }
 
   /**
-   * Sets the root key that a rotation of the seal replaces, and erases `raw`. That key only decrypts states.
+   * Sets the old root key during a rotation of the seal, and erases `raw`. The old key is used only to
+   * decrypt states.
    */
   setFormerRootKey(raw: Buffer): void {
     this.#formerRoot = createSecretKey(raw);
@@ -130,7 +133,8 @@ export class Domain {
     if (this.#formerRoot === undefined || this.state.formerRowKey !== undefined)
       throw new EngineError('refused', 'no rotation of the seal is due');
     const next = this.#withNewDomainKey(0);
-    // Every key of the state is listed, so that a new one cannot outlast a rotation by accident.
+    // This type requires every field of the state that holds a key. If such a field is added, the code does
+    // not compile until it either replaces or keeps that key.
     const keys: Required<Pick<DomainState, DomainSecret>> = {
       keys: next.keys,
       current: next.current,
@@ -154,7 +158,8 @@ export class Domain {
   #withNewDomainKey(minimumEpoch: number): DomainState {
     const { state } = this;
     const epoch = Math.max(state.epoch + 1, minimumEpoch);
-    // An epoch adds at most one key, so skipping one id per skipped epoch avoids reusing an id.
+    // After a restore, `minimumEpoch` skips the epochs that the restore has undone. Each of them may have
+    // added one key, so skip as many ids to avoid reusing one.
     const id = Math.max(...state.keys.keys()) + epoch - state.epoch;
     if (id > MAX_ID) throw new EngineError('refused', 'no domain key id is left');
     const current = { id, created: Date.now(), key: newSecret() };

@@ -28,7 +28,8 @@ process.on('message', (message: ToHsmHost, handle: unknown) => {
       if (socket !== undefined) host.acceptPeer(message.hsmId, message.from, socket);
       return;
     case 'secret':
-      // Start the HSM at once: the socket contains a secret for the HSM, which this process must not read.
+      // The socket contains a secret that only the HSM may read. Pass the socket on synchronously, before the
+      // event loop can read from it in this process.
       if (socket !== undefined) host.hsm(message.hsmId)?.start(socket);
       socket?.destroy();
       return;
@@ -50,6 +51,7 @@ function open(): Host {
       data,
       ...(JSON.parse(SETTINGS) as Pick<HostOptions, 'home' | 'machine' | 'devices'>),
       log,
+      // The secret depends on the HSM's `family`: a cluster and the clusters restored from its backups.
       requestSecret: (hsmId, family) => send({ type: 'secret-wanted', hsmId, family }),
     });
   } catch (error) {

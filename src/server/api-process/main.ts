@@ -58,11 +58,13 @@ const REFUSALS = [
 /** The time in which calls get their error responses after the database has failed. */
 const CRASH_GRACE_MS = 1000;
 
-// V8 reads this flag when it creates a thread's heap, and it overrides a worker's `resourceLimits`. The main
-// thread already has its heap. With the value in API_PROCESS_FLAGS, each busy worker would take 48 MiB more.
+// Limit the memory of worker threads. With the larger value in API_PROCESS_FLAGS, each busy worker would take
+// 48 MiB more. A worker's `resourceLimits` cannot do this, because the flag overrides them. The main thread
+// is not affected, because V8 reads the flag only when it creates a thread's heap.
 setFlagsFromString('--max-semi-space-size=8');
 
 exitWithParent();
+/** The socket pairs that connect this process to the two engines. A `lane` identifies one of the engines. */
 const pairs = new EnginePairs();
 const volumeHost = new VolumeClient(() =>
   deployment.requestLocalVolumeHost(() => supervisor.volumeHostWanted()),
@@ -73,6 +75,7 @@ let apiProcess: ApiProcess | undefined;
 const supervisor = listenToSupervisor({
   engine: (lane, socket, restarts) => pairs.give(lane, socket, restarts),
   silent: (lane, silent) => pairs.watch.silent(lane, silent),
+  // `summary` describes why the key host is unavailable, and is undefined if it is available.
   obstacle: (summary) => pairs.watch.keyHost(summary),
   hsmHost: (socket) => hsmHost.local?.attach(socket),
   volumeHost: (socket) => volumeHost.attach(socket),
@@ -89,8 +92,8 @@ const settings = freezeSettings((await supervisor.settings) as unknown as Settin
 const live = new LiveSettings(settings, () => supervisor.reload());
 const isRetrieval = process.argv[2] === RETRIEVAL_ARGUMENT;
 const isDrill = isRetrieval || process.argv[2] === DRILL_ARGUMENT;
-// A restore drill writes no server log, because the log names damaged objects, and a drill may report only
-// counts.
+// A restore drill writes no server log, because the log would name damaged objects. A drill must reveal
+// nothing about the data except counts.
 const log = new JsonLog(settings.logLevel, (line) => isDrill || process.stderr.write(line));
 const deployment: Deployment =
   settings.store === null ? singleServer(settings, log) : node(settings.store, settings, log);
@@ -137,8 +140,8 @@ async function drain(isStop: boolean): Promise<void> {
 }
 
 /**
- * Runs on a restored copy instead of the listeners: a restore drill, or the reads of `lockholm backup
- * retrieve`.
+ * Runs a restore drill, or serves the reads of `lockholm backup retrieve`. On such a restored copy of the
+ * server, the API process calls this function instead of listening for clients.
  */
 async function drill(restored: ServingApiProcess): Promise<void> {
   if (!isRetrieval) return (await import('./drill-reads.ts')).readAll(restored, supervisor.drill);
@@ -148,6 +151,7 @@ async function drill(restored: ServingApiProcess): Promise<void> {
 
 const wasReady = supervisor.wasReady();
 try {
+  // If the disk is nearly full, free the space that was set aside so that the server can still start.
   releaseStartReserve(settings.data);
   await deployment.awaitDatabase(wasReady);
   apiProcess = await ApiProcess.start(
@@ -174,6 +178,7 @@ try {
     process.exit(1);
   }
   if (thrown instanceof RolledBackError) {
+    // The data is older than its backup, so enter recovery mode.
     await deployment.hold(thrown, supervisor.wasReady(), halt);
     process.exit(1);
   }

@@ -6,8 +6,8 @@
  * not erase the evidence for other keys. So the row of a key is never removed, and old entries (lines) are
  * removed from the key that has the most.
  *
- * SQLite commits without a sync here, and the write-ahead log is then synced on the thread pool. A
- * synchronous sync would stop this process from relaying the calls of all other keys.
+ * SQLite commits without a sync here, and the write-ahead log is then synced on the thread pool. Syncing on
+ * the main thread would stop this process from relaying the calls of all other keys.
  */
 import { closeSync, openSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -38,7 +38,10 @@ export type KeyRow = {
  */
 export type LineRow = { readonly time: number; readonly digest: string; readonly count: number };
 
-/** A reported use of a key, and whether the key's material is certain never to have been on a server. */
+/**
+ * A reported use of a key, and whether the key's material is certain to have existed only on the key host,
+ * and never on the server that uses it.
+ */
 export type EvaluatedEntry = UseEntry & { readonly isConfined: boolean };
 
 const LIMITS = { keys: 100_000, lines: 1_000_000 };
@@ -76,7 +79,10 @@ export class UseRecord {
    */
   #syncError: unknown;
 
-  /** Opens or creates the record. The caller MUST hold the lock of the data folder. Throws with advice. */
+  /**
+   * Opens or creates the record. The caller MUST hold the lock of the data folder. If the record cannot be
+   * opened, throws an error that explains how to start a new one.
+   */
   constructor(data: string, log: Log, limits = LIMITS) {
     this.#path = useRecordPath(data);
     this.#log = log;
@@ -127,7 +133,9 @@ export class UseRecord {
     return this.#sql.all`SELECT * FROM key ORDER BY id` as KeyRow[];
   }
 
-  /** Returns the first lines of a key from the minute of `since` on. */
+  /**
+   * Returns up to `limit` lines of a key, oldest first. They start at `since`, rounded down to the minute.
+   */
   lines({ id }: KeyRow, since: number, limit: number): readonly LineRow[] {
     return this.#sql.all`
       SELECT time, lower(hex(digest)) AS digest, count FROM line
@@ -187,8 +195,8 @@ export class UseRecord {
     const minute = time - (time % MINUTE_MS);
     if (id === undefined) return;
     if (entry.kind === 'signature') this.#addLine(id, { time, digest: entry.digest, count: 1 }, time);
-    // Set the last use to the end of the minute, because later uses in that minute are answered before they
-    // are recorded.
+    // Set the last use to the end of the minute, because only a key's first use in each minute waits for this
+    // record. Later uses in that minute may already have happened without being recorded.
     if (entry.kind === 'total')
       this.#addLine(id, { time: minute, digest: '', count: entry.count }, minute + MINUTE_MS - 1);
   }

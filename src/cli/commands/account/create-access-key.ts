@@ -19,6 +19,7 @@ export function registerCreateAccessKey(account: Command): void {
     .option('--name <name>', 'a name for the key, shown in lists and by `lockholm audit who`');
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
     async (accountId, { name, ...options }) => {
+      // `joinInput` returns the fields for a join file, in which `--out` delivers the key to its user.
       const input = { AccountId: accountId, Name: name, ...(await joinInput(options)) };
       // With `--request`, only write a request for multi-party approval.
       if (await writeRequest(options.data, 'CreateAccessKey', input, options)) return;

@@ -67,8 +67,8 @@ export function registerPkcs11(hsm: Command): void {
 }
 
 /**
- * Waits while the HSMs are down, locked or expired, as after a reboot. Rejects with a Failure for any other
- * cause.
+ * Waits while the HSMs are down or locked, as after a reboot, or their certificates have expired. Rejects
+ * with a Failure for any other cause.
  */
 async function waitForCluster(given: Selection): Promise<BridgedCluster> {
   let reported = '';

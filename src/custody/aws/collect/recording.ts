@@ -59,7 +59,7 @@ export interface RecordingHeader {
   readonly accounts: readonly AwsAccount[];
 }
 
-/** A file is not a recording. */
+/** Thrown if a file is not a valid recording. */
 export class RecordingError extends Error {
   override readonly name = 'RecordingError';
 }
@@ -105,6 +105,8 @@ export class Recording {
     const saved = await this.#replies.get(identify(request));
     const { keep, absent, mayBeEmpty } = callRow(request.call);
     const output = keepFields(keep, saved?.output);
+    // `absent` is the error code with which AWS reports that a setting does not exist. That error is recorded
+    // as an empty response, so an empty response is valid for such a call.
     const isAnswer = isObject(output) && (absent || mayBeEmpty || Object.keys(output).length > 0);
     const error = saved?.error ?? (isAnswer ? undefined : 'NotRecorded');
     return { output, ...(error !== undefined && { error }) };

@@ -1,5 +1,6 @@
 /**
- * A backup repository in a folder. Its file system must support hard links, which make `publish` exclusive.
+ * A backup repository in a folder. Its file system must support hard links, which `publish` uses to name a
+ * file atomically without overwriting an existing one.
  */
 
 import type { Dirent, Stats } from 'node:fs';
@@ -32,7 +33,9 @@ import { BULK_RESERVES, backupReserveOf } from './reserve.ts';
 /** Uploads are flushed at this interval, so that the final flush is not mistaken for a hung disk. */
 const FLUSH_BYTES = 16 * 1024 * 1024;
 
-/** Content is not copied if the file system has fewer free inodes than this. */
+/**
+ * The content of objects and volumes is not backed up while the file system has fewer free inodes than this.
+ */
 const RESERVED_FILES = 1000;
 
 function ignoreExisting(error: NodeJS.ErrnoException): false {
@@ -66,7 +69,9 @@ export function folderRepository(root: string): WritableRepository {
   const repository: WritableRepository = {
     ...folderReader(root),
     remove,
-    // A folder is not encrypted, so nothing in it depends on a particular seal.
+    // A folder repository adds no encryption of its own (keys and objects are already encrypted). It
+    // therefore has no copies that only an earlier seal can decrypt, and needs no outlines, which are the
+    // unencrypted summaries of encrypted recovery points.
     outline: async () => undefined,
     removeEarlierCopies: async () => undefined,
     keepsVersions: async () => false,

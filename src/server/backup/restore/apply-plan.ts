@@ -18,7 +18,11 @@ import { readRestoredLog } from './restored-log.ts';
 import { TargetFiles } from './target-files.ts';
 import { TargetLog } from './target-log.ts';
 
-/** Writes the audit log to `files`, and passes the database rows to `put`. */
+/**
+ * Writes the audit log to `files`, and passes the database rows to `put`. The log also gets the target's
+ * *unnumbered* events, which were committed but had no index in the audit log yet when the recovery point was
+ * taken.
+ */
 export async function applyPlan(
   repository: Repository,
   { snapshot, changes, target }: RestorePlan,

@@ -1,9 +1,10 @@
 /**
  * Lists the caveats of a custody answer, each in one short sentence: the assumptions that the server cannot
- * check, and that could overturn a "No" or an "Only through". notes.ts has the longer explanations.
+ * check, and that could overturn the answer "No" or "Only through" (access needs the cooperation of certain
+ * parties). notes.ts has the longer explanations.
  *
- * The caveat about legal orders depends only on the custodians' rules, which every tenant can read. So that
- * caveat does not reveal whether there was an order.
+ * The caveat about legal orders depends only on the rules for multi-party approval (the custodians' rules),
+ * which every tenant can read. So that caveat does not reveal whether there was an order.
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -43,8 +44,11 @@ const hasHardware = ({ holdings, facts }: Collected): boolean =>
 
 /**
  * Returns the caveats of an answer at this level. A simulated new key has no data yet, so it gets no caveat
- * about legal orders. A quorum of HSM administrators decides between `for-ever` ("Yes, permanently") and
- * `for-now` ("Yes, until revoked"), so both levels get a caveat about the quorum.
+ * about legal orders.
+ *
+ * If the HSMs require a quorum of administrators, that can improve the answer from `for-ever` ("Yes,
+ * permanently") to `for-now` ("Yes, until revoked"). A `for-now` answer therefore states the limits of the
+ * quorum, and a `for-ever` answer states why the quorum does not count.
  */
 export const caveatsOf = (
   level: Level,
@@ -81,8 +85,9 @@ export const keyHostCaveats = (standing: Standing): readonly string[] =>
   isThroughKeyHost(standing) ? [KEEPS_WHAT_IT_READ, `${ASSUMES} ${KEY_HOST_IS_SAFE}`] : [];
 
 /**
- * Returns for how many days notice of a legal order can be delayed. Earlier rules do not matter, because
- * `checkPendingDelays` in server/orders/checks.ts refuses new rules that would not allow a pending delay.
+ * Returns the maximum number of days by which notice of a legal order can be delayed. This maximum also
+ * covers delays that began under earlier rules, because the rules cannot be changed to forbid a delay that is
+ * in progress (`checkPendingDelays` in server/orders/checks.ts).
  */
 export const noticeDelayDays = ({ actions, maxNoticeDelayDays }: Rules): number =>
   actions.disclose === undefined ? 0 : maxNoticeDelayDays;
@@ -104,6 +109,8 @@ function subjectCaveats(collected: Collected): readonly string[] {
   const clusters = holdings.map(({ cluster }) => cluster);
   const assumptions = {
     'only you have the original of the imported key': facts.facts.some(isImportersOnly),
+    // `hasFirstKey` means that the HSMs still use the cluster key that their host could read before
+    // activation. `to` is the time at which a saved copy of the unlock code and password was removed.
     'nobody else has the secrets of the HSMs': clusters.some(
       ({ hasFirstKey, savedSecrets = [] }) => hasFirstKey || savedSecrets.every(({ to }) => to !== undefined),
     ),

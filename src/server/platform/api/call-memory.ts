@@ -13,8 +13,8 @@ const BUDGET_BYTES = 128 * MIB;
 /** The estimated memory of a call without its body. */
 export const CALL_BYTES = 8 * 1024;
 /**
- * Smaller responses are not counted, so that a tenant with unread responses can still call Encrypt. A
- * connection holds only one response.
+ * Smaller responses are not counted, so that a tenant with unread responses can still call Encrypt. The
+ * connection limit bounds their memory, because each connection holds only one response.
  */
 const LARGE_BYTES = 64 * 1024;
 
@@ -31,8 +31,8 @@ export class CallMemory {
   holdCall(bodyBytes: number): () => void {
     const party = currentParty();
     if (this.#calls.isOverShare(party)) throw throttled('requests in progress');
-    // Refuse a large request early if the tenant has too many unread responses. A large change can have a
-    // large response, which cannot be refused once the change is made.
+    // Refuse a large request early if the tenant has too many unread responses. A large request that changes
+    // state can have a large response, and it is too late to refuse that response after the commit.
     if (bodyBytes >= LARGE_BYTES && this.#answers.isOverShare(party)) throw throttled(UNREAD);
     return this.#calls.hold(party, CALL_BYTES + bodyBytes);
   }

@@ -1,6 +1,6 @@
 /**
  * The operator operation DescribeDomain, which reports on the domain keys (the keys that encrypt all stored
- * key material), and the progress fields that it shares with GetStatus.
+ * key material). This file also defines the progress fields that DescribeDomain shares with GetStatus.
  */
 
 import { count, isoTime, listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';

@@ -2,15 +2,16 @@ import { count, structure } from '../../../base/aws/operator-shapes.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { Domain } from '../domain-keys/domain.ts';
 
-/** Ends the STS sessions of all accounts. When it returns, the change is durable and in force. */
+/**
+ * Ends the STS sessions of all accounts, by replacing the keys from which their secrets are derived. When it
+ * returns, the change is durable and in force.
+ */
 export const revokeSessions = (domain: Domain) =>
   operatorOperation({
     name: 'RevokeSessions',
     input: structure({}),
     output: structure({
-      /**
-       * The epoch (version number) of the server's list of top-level keys, which now has the new session key.
-       */
+      /** The version number of the server's set of internal keys after the replacement. */
       Epoch: count,
     }),
     readOnly: false,

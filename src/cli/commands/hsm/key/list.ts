@@ -8,6 +8,10 @@ import { print, printNotice } from '../../../terminal/output.ts';
 import { keyData, keyReference, printKey, printKeys } from './describe.ts';
 import { filterOption, findKeys } from './key-filter.ts';
 
+/**
+ * Returns the warning for keys with `hasLostRule`: keys from before Lockholm 0.3.0, some of whose
+ * restrictions may no longer be enforced.
+ */
 const lostRuleWarning = (references: readonly string[]): string =>
   `WARNING: An earlier version remembered how keys had been protected. Only templates apply now, so these keys, or keys
 that they unwrap or derive, may come back weaker: ${references.join(' ')}

@@ -18,7 +18,7 @@ import { statementsOf } from './translate.ts';
 const DEFAULT_FOLDER = 'migrate-policies';
 
 export interface Proposal {
-  /** The source's name of the policy, such as `arn:aws:s3:::papers#policy`. */
+  /** The policy's name at the source, such as `arn:aws:s3:::papers#policy`. */
   readonly subject: string;
   readonly original: PolicyJson;
   readonly proposed: PolicyJson;

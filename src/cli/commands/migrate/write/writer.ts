@@ -15,7 +15,7 @@ export interface WriteContext extends Sides {
   readonly here: Inventory;
   /** What earlier runs have recorded about each item. */
   readonly records: Records;
-  /** The source's ARN of the item's resource. */
+  /** The ARN that the item's resource has at the source. */
   readonly sourceArn: string;
   /** Whether the user has supplied the item's policy. */
   readonly isSupplied: boolean;

@@ -3,6 +3,8 @@
  * cluster's backups, and its images (copies of the HSMs' files) in backups of the server. An unlock code
  * protects each copy. If the cluster was in `unattended` mode (automatic unlock), the machine's seal decrypts
  * the copy too.
+ *
+ * In this file, *the material* is the key material that the report is evaluating.
  */
 
 import {
@@ -56,8 +58,8 @@ export function remoteImagesIn(
 }
 
 /**
- * Returns the name of a backup's file on one machine. The file on the cluster's first machine has the plain
- * backup ID.
+ * Returns the name of a backup's file on one machine. The file on the cluster's first machine is named by the
+ * backup ID alone. `elsewhere` is the ID of that machine, or undefined for the server's machine.
  */
 export const fileName = ({ id, elsewhere }: BackupRecord, machine: string | undefined): string =>
   machine === elsewhere ? id : `${id} on ${machine}`;
@@ -89,9 +91,10 @@ const erasureOf = (backup: BackupRecord): number | undefined =>
 const isUnattended = ({ content }: BackupRecord): boolean => content?.hostOpens === true;
 
 /**
- * Returns when a material stopped being accessible on the machine of its HSMs. That is `closed`, or later if
- * there are backups from unattended mode, because the machine's seal decrypts those for as long as they
- * exist. Times are milliseconds since the epoch, and undefined means that the material is still accessible.
+ * Returns when the material stopped being accessible on the machine of its HSMs. `closed` is when it stopped
+ * being accessible in the HSMs themselves. Backups from unattended mode can make the result later, because
+ * the machine's seal decrypts them for as long as they exist. Times are milliseconds since the epoch, and
+ * undefined means that the material is still accessible.
  */
 export const untilAutoUnlockBackupsExpire = (
   closed: number | undefined,
@@ -99,8 +102,9 @@ export const untilAutoUnlockBackupsExpire = (
 ): number | undefined => latest([closed, ...backups.filter(isUnattended).map(erasureOf)]);
 
 /**
- * Returns the last time at which a file of the cluster had the material, and whether a seal could decrypt
- * them. `erased` is when the material was erased from the last HSM, or undefined if an HSM still has it.
+ * Returns the last time at which a file of the cluster had the material, and whether a seal could decrypt the
+ * cluster's files. `erased` is when the material was erased from the last HSM, or undefined if an HSM still
+ * has it.
  */
 export const filesHistory = (
   { id, start, wasUnattended }: ClusterRecord,
@@ -115,7 +119,8 @@ export const filesHistory = (
 /**
  * Merges clusters that no longer have the material into one entry, marked `hasNoCopy`. The entry describes
  * the cluster that was the last to have the material unlocked, together with the files of all the clusters.
- * One entry is enough, because these clusters share their list of machines.
+ * The merge omits no machine that has had the material, because all these clusters have the same list of
+ * machines (`open.machines`).
  */
 export function lastToClose(clusters: readonly HsmCluster[]): readonly HsmCluster[] {
   const closed = ({ open }: HsmCluster) => open?.to ?? Number.MAX_SAFE_INTEGER;

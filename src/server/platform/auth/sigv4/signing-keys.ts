@@ -58,8 +58,9 @@ const accessKeys: CredentialKind<AccessKey> = {
 };
 
 /**
- * Estimates the bytes of a cache entry. The caller is also cached as a principal and as text for audit
- * events, and a session's claims can be large.
+ * Estimates the bytes of a cache entry. The estimate grows with `caller`, the signer's identity, because a
+ * session's claims can be large. That identity is cached in two more forms: as a principal, and as text for
+ * audit events.
  */
 const sizeOf = ({ caller }: SigningKey): number => 1024 + 8 * JSON.stringify(caller).length;
 /** The rate limit for new scopes, per access key. The burst covers every AWS Region for a few services. */
@@ -151,8 +152,8 @@ export class SigningKeys {
   }
 
   /**
-   * Returns the signing key for an inactive access key of a removed SSO user. The key is never cached, and
-   * the request MUST be refused.
+   * Returns the signing key for an inactive access key of a removed SSO user. The request MUST be refused.
+   * The key is never cached, and serves only to verify that the removed user signed the request.
    */
   async loadRemoved(credential: Credential, now: number): Promise<SigningKey | undefined> {
     const row = await this.#rows.get(this.#kind.table, credential.accessKeyId);
@@ -171,7 +172,10 @@ export class SigningKeys {
     return { rowMac: row.mac, key, ...signer };
   }
 
-  /** Returns the cached key of a session, unless its account, person, role or user has changed. */
+  /**
+   * Returns the cached key of a session, unless its account, SSO user (person), IAM role or IAM user has
+   * changed.
+   */
   cachedSession(credential: Credential, token: string): SigningKey | undefined {
     const known = this.#sessions.get(`${credential.text} ${token}`);
     if (known === undefined || this.#rows.peek(accountTable, known.caller.account)?.mac !== known.accountMac)

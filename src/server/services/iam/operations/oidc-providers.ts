@@ -35,6 +35,7 @@ function requireClientIdQuota(clientIds: readonly string[]): readonly string[] {
   return clientIds;
 }
 
+/** The input of an operation that identifies a provider by its ARN. */
 interface NamesProvider {
   readonly OpenIDConnectProviderArn: string;
 }

@@ -42,6 +42,7 @@ export const updateCustomKeyStore = onStore('UpdateCustomKeyStore', {
     };
     const parts: RowsChange[] = [putKeyStore(stored, changed)];
     if (name !== undefined) parts.push(await freeName(store, name, call, kms));
+    // `eraseAt` schedules the erasure of the old password from the database's files.
     if (password !== undefined)
       parts.push(await newPassword(store, requirePassword(password), kms), kms.timers.eraseAt(call.time));
     await call.commit(joinChanges(...parts));
@@ -50,8 +51,8 @@ export const updateCustomKeyStore = onStore('UpdateCustomKeyStore', {
 });
 
 /**
- * Checks that no other store has the name. The returned change makes a concurrent rename or creation
- * conflict.
+ * Checks that no other store has the name. Returns a change that makes the commit fail if another request
+ * renames or creates a store in the meantime.
  */
 async function freeName(store: KeyStoreRecord, name: string, call: KmsCall, kms: Kms): Promise<RowsChange> {
   const { ofBothTypes, change } = await kms.keyStores.listWithGuard(call);

@@ -23,7 +23,7 @@ export function signingInput({ keySpec }: KeyRecord, asked: SigningParameters) {
 }
 
 /**
- * AWS's error names the algorithm for Ed25519 keys, whose two algorithms differ, and the key spec for all
- * others.
+ * Whether AWS's error for a wrong message type names the algorithm instead of the key spec. It does so only
+ * for Ed25519 keys, whose two algorithms accept different message types.
  */
 const namesAlgorithm = (spec: KeyRecord['keySpec']): boolean => spec === 'ECC_NIST_EDWARDS25519';

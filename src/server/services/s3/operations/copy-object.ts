@@ -38,7 +38,7 @@ interface Input {
   readonly source: CopySource;
   /** The encryption that the request asks for. */
   readonly asked: RequestedEncryption;
-  /** If set, these replace the headers and metadata of the source. */
+  /** The headers and metadata to store with the copy. If undefined, the copy gets those of the source. */
   readonly kept: KeptHeaders | undefined;
   readonly tags: Tags | undefined;
   readonly storageClass: string | undefined;
@@ -210,7 +210,8 @@ async function tagsToCopy(
 /**
  * Refuses a copy of an object onto itself that changes nothing. S3 accepts such a copy if the request
  * specifies a storage class, even the same one. It also accepts a source version, because that is how older
- * versions are restored. S3 skips this check if the bucket's encryption was set explicitly.
+ * versions are restored. S3 makes this check only if the bucket has no encryption configuration of its own
+ * (`hasDefaultEncryption`).
  */
 function checkChanges({ source, asked, kept, storageClass, tags }: Input, { name, key }: S3Target): void {
   const changes = kept ?? asked.encryption ?? storageClass ?? source.version ?? tags;

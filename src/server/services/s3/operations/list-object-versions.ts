@@ -76,6 +76,7 @@ export const listObjectVersions = operation<Input>('ListObjectVersions', {
     const bucket = assertDefined(target.bucket, 'bucket');
     const { prefix, delimiter, max, encoding, keyMarker, versionMarker } = input;
     const encode = encoderOf(encoding);
+    // A version whose database row is damaged is listed as a placeholder.
     const { entries, truncated } = await list(input, bucket, withPlaceholders(s3.rows, bucket));
     const versions: XmlElement[] = [];
     const CommonPrefixes: XmlElement[] = [];
@@ -137,6 +138,10 @@ export const listObjectVersions = operation<Input>('ListObjectVersions', {
   },
 });
 
+/**
+ * Returns the migration details of a version. `stated` describes the original version at the source, and
+ * `exposures` lists the external services that held its content before the migration.
+ */
 const sourceXml = (row: VersionRow): XmlElement => ({
   SourceVersionId: row.stated?.version,
   CopyPosition: row.stated?.position?.toString(),
@@ -168,8 +173,8 @@ async function list(input: Input, bucket: StoredBucket, rows: VersionRows): Prom
     if (next === undefined) return { entries, truncated: false };
     const common = commonPrefix(next.key, prefix, delimiter);
     if (common !== undefined) reader.skip(common);
-    // Ignore a common prefix that was already listed. It can reappear, because `skip` does not always pass
-    // keys in which U+10FFFF follows the prefix.
+    // Ignore a common prefix that was already listed. It can reappear, because `skip` can miss keys that have
+    // the highest code point, U+10FFFF, directly after the prefix.
     if (common !== undefined && (common === passed || common === entries.at(-1))) continue;
     if (!size.admit(common ?? next.key)) return { entries, truncated: true };
     entries.push(common ?? next);

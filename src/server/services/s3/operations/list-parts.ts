@@ -53,6 +53,8 @@ export const listParts = operation<Input>('ListParts', {
     try {
       const after = partRowId(upload.id, marker);
       const found = await s3.rows.scan(partTable, `${upload.id}/`, { after, limit: max + 1 });
+      // The parts' metadata is encrypted with the upload's key, so check that no re-encryption has replaced
+      // that key in the meantime.
       await checkSameKey(upload, s3.rows);
       const shown = found.slice(0, max);
       const last = shown.at(-1);

@@ -9,7 +9,7 @@ import { syncsOnWrite, writeDurably } from '../../../../../base/files/durable-fi
 
 const APPEND = constants.O_RDWR | constants.O_CREAT | syncsOnWrite;
 
-/** Each preallocation adds the current length of the records, within these bounds. */
+/** The bounds of one preallocation, in bytes. Within them, it is as large as all records so far. */
 const PREALLOCATE_MIN = 64 * 1024;
 const PREALLOCATE_MAX = 1024 * 1024;
 const ZEROS = Buffer.alloc(PREALLOCATE_MAX);
