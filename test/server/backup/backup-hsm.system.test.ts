@@ -187,7 +187,7 @@ test('a cluster with locked HSMs appears in the status and in errors, but raises
     said.KeyStores.map(({ ConnectionState, Usable }) => [ConnectionState, Usable]),
     [['CONNECTED', false]],
   );
-  const command = `lockholm key-store restore ${cluster} --region us-east-1`;
+  const command = `lockholm key-store unlock ${cluster} --region us-east-1`;
   assert.equal(said.KeyStores[0]?.Command, command);
   const refused = kms.send(new DecryptCommand({ CiphertextBlob: keys[0]?.CiphertextBlob }));
   await assert.rejects(refused, {

@@ -323,7 +323,7 @@ test('after the loss of the machine, the host keeps running until the quorum app
   });
   const [finish = ''] = await waitFor(
     'the advice',
-    async () => /lockholm key-store unlock .*/.exec(machine.output()) ?? undefined,
+    async () => /lockholm key-store restore .*/.exec(machine.output()) ?? undefined,
   );
   assert.equal(approvalsIn(machine.output()).length, 2, machine.output());
   const { CustomKeyStores = [] } = await api.call(kms, 'DescribeCustomKeyStores', {});

@@ -150,7 +150,7 @@ for (const open of [onSqlite, onPostgres])
     test('the log, the journal, the status and the metrics show the refusal', async () => {
       assert.match(server.logged(), /contradict the audit log/);
       assert.match((await run(server, 'audit', 'tail', '--event', 'RowsRefused')).stdout, /RowsRefused/);
-      assert.match((await run(server, 'status', '--check')).stdout, /put back or removed/);
+      assert.match((await run(server, 'status', '--check')).stdout, /rolled back or removed/);
       const { AdminEndpoint } = await callOperator(server.data, 'GetStatus', {});
       const metrics = await (await fetch(`${AdminEndpoint}/metrics`)).text();
       assert.match(metrics, /^lockholm_problem\{kind="RowsRefused"[^}]*\} 1$/m);
