@@ -88,7 +88,7 @@ test('a person without a role sees the groups in the token and whom to ask, and 
   const ben = createColleague(join(folder.path, 'ben'), browser);
   assert.match(
     await outputOf(ben.login(firstLogin, signInAs('ben')), 1),
-    /admits ben@example.com\..*groups: "\/admins", "sales".*Ask an admin/s,
+    /trusts ben@example.com\..*groups: "\/admins", "sales".*Ask an admin/s,
   );
   assert.deepEqual(globSync(['.aws/*', '.local/**/*.json'], { cwd: ben.home }), []);
 });

@@ -95,7 +95,7 @@ test('a group gets a role, a member chooses it, and her removal ends her session
   const start = page.getByRole('button', { name: 'Continue with' });
   provider.signInClaims = { sub: 'ben', email: 'ben@example.com', email_verified: true };
   await start.click();
-  await sees(page, 'No role of account 000000000000 admits ben@example.com');
+  await sees(page, 'No role of account 000000000000 trusts ben@example.com');
   // The role of the test above admits this subject too.
   provider.signInClaims = { email: 'ann@example.com', email_verified: true, groups: ['ops'] };
   await start.click();
