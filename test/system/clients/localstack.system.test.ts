@@ -213,7 +213,7 @@ test('waiting loops find the text that they search for', async () => {
   }
   assert.match(
     (await send(`${dev.endpoint}/_localstack/diagnose`)).text,
-    /from-localstack\.md#what-to-change/,
+    /testing\.md#what-to-change/,
   );
 });
 

@@ -61,7 +61,7 @@ class BesideMoto(unittest.TestCase):
         # These services use three protocols: JSON, query and REST.
         for service, call in [('sqs', 'list_queues'), ('sns', 'list_topics'), ('lambda', 'list_functions')]:
             client = boto3.client(service, endpoint_url=os.environ['AWS_ENDPOINT_URL_KMS'])
-            self.assertIn('from-localstack.md#beside-moto', self.refusal(getattr(client, call))['Message'])
+            self.assertIn('testing.md#beside-moto', self.refusal(getattr(client, call))['Message'])
 
 
 if __name__ == '__main__':

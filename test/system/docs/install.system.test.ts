@@ -182,7 +182,7 @@ for (const [install = '', serve = ''] of installs.map((block) => block.split('\n
   });
 }
 
-test('a project imports start() with its types, as from-localstack.md shows', (t) => {
+test('a project imports start() with its types, as testing.md shows', (t) => {
   const { home, options } = createHome(t);
   execFileSync('sh', ['-c', 'npm install --save-dev ./*-without-node.tgz'], options(newNode));
   const [, example = ''] = /```js\n([^`]+)```/.exec(read('docs/getting-started/testing.md')) ?? [];

@@ -1,5 +1,5 @@
 /**
- * Runs every block of docs/deployment/key-host.md, and replaces the key host as machines.md says. Each
+ * Runs every block of docs/deployment/key-host.md, and replaces the key host as hosts.md says. Each
  * machine is a folder, and this file takes the place of systemd. The tests of a suite run in their order.
  * test/system/platforms/life-cycle.platform.test.ts does the set-up and the loss on machines with systemd.
  */
