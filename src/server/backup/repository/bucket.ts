@@ -8,6 +8,7 @@ import { buffer } from 'node:stream/consumers';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
+import { release } from '../../../base/release-buffer.ts';
 import type { BucketClient } from '../../platform/bucket/client.ts';
 import { BucketError } from '../../platform/bucket/errors.ts';
 import { BackupError, missingFile } from '../errors.ts';
@@ -174,8 +175,19 @@ function beginUpload(client: ObjectStore, cipher: RepositoryCipher, key: string,
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
   const writer = writable.getWriter();
   let outline = '';
-  const content = key === IDENTITY_FILE ? readable : cipher.encrypt(key, readable, () => outline);
-  const stored = client.put(key, content, { ifAbsent: !replaces });
+  const ifAbsent = !replaces;
+  // Only this upload refers to the encrypted chunks, so their memory is freed once they are stored. If the
+  // store has replied before it read them, the transport first closes the connection, in this turn of the
+  // event loop. Waiting for the next turn ensures that no socket still reads the freed memory.
+  const onSent = (chunks: readonly Uint8Array[]) => void setImmediate(() => chunks.forEach(release));
+  const stored =
+    key === IDENTITY_FILE
+      ? client.put(key, readable, { ifAbsent })
+      : client.put(
+          key,
+          cipher.encrypt(key, readable, () => outline),
+          { ifAbsent, onSent },
+        );
   // The next call reports the failure.
   stored.catch((error: unknown) => writer.abort(error)).catch(() => undefined);
   return {
