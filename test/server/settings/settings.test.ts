@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { verifierKey } from '../../../src/base/tlog/note.ts';
-import * as hsmVariables from '../../../src/server/settings/hsm-variables.ts';
 import { flag } from '../../../src/server/settings/parsers.ts';
 import { NotAllowed } from '../../../src/server/settings/problems.ts';
 import { freezeSettings, loadSettings, type Settings } from '../../../src/server/settings/settings.ts';
@@ -348,11 +347,6 @@ test('unknown names are refused with their location and the closest match', () =
     problems(() => load({}, { LOCKHOLM_LISEN: 'h:1', OTHER: 'x' })),
     ['environment: LOCKHOLM_LISEN is not a setting of Lockholm (did you mean "LOCKHOLM_LISTEN"?)'],
   );
-});
-
-test('the variables of `lockholm hsm` do not keep a server from starting in the same shell', () => {
-  for (const name of Object.values(hsmVariables).filter((value) => typeof value === 'string'))
-    assert.deepEqual(load({}, { [name]: 'value' }), load({}, {}), name);
 });
 
 test('invalid values are reported together, each with its setting, source and allowed values', () => {

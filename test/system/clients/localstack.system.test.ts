@@ -211,10 +211,7 @@ test('waiting loops find the text that they search for', async () => {
     for (const wanted of texts) assert.ok(text.includes(wanted), text);
     assert.equal((await send(dev.endpoint + path, 'HEAD')).status, 200);
   }
-  assert.match(
-    (await send(`${dev.endpoint}/_localstack/diagnose`)).text,
-    /testing\.md#what-to-change/,
-  );
+  assert.match((await send(`${dev.endpoint}/_localstack/diagnose`)).text, /testing\.md#what-to-change/);
 });
 
 test('waiting loops keep waiting while the server is not ready', async () => {
