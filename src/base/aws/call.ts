@@ -374,7 +374,7 @@ export interface Service {
 }
 
 /**
- * What happens to a call that adds data when the account is at its storage limit or the disk is full. With
+ * The handling of a call that adds data while the account is at its storage limit or the disk is full. With
  * `overdraft`, the call is charged to a small daily allowance of the account
  * (docs/internals/decisions/ledger.md).
  */

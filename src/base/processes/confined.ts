@@ -8,7 +8,7 @@ import { type Confinement, RESULT_VARIABLE } from './confinement.ts';
 
 const result = process.env[RESULT_VARIABLE];
 /**
- * What this process can read and write, as tested by the launcher, the program that put it into the sandbox.
+ * This process's read and write access, as tested by the launcher, the program that put it into the sandbox.
  * It is undefined if the process was started without the launcher.
  */
 export const ownConfinement = result === undefined ? undefined : (JSON.parse(result) as Confinement);

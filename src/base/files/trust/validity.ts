@@ -20,7 +20,7 @@ const NOTICE_MS = 14 * DAY_MS;
 const AUTHORITY_NOTICE_MS = 90 * DAY_MS;
 
 /**
- * What a PEM file is for. With `servers` or `clients` it has a certificate with its chain, and with
+ * The purpose of a PEM file. With `servers` or `clients` the file has a certificate with its chain, and with
  * `authorities` it has CAs to trust.
  */
 export type Purpose = keyof typeof USAGES | 'authorities';

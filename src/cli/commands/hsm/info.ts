@@ -33,7 +33,7 @@ export function registerInfo(hsm: Command): void {
   setAnswerAction(addHsmOptions(command), (selection) => info(selection));
 }
 
-/** What the command has found out about one HSM. */
+/** The information that the command has collected about one HSM. */
 interface Found {
   readonly hsmId: string;
   readonly clusterId: string;

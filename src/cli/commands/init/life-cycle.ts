@@ -46,7 +46,7 @@ export interface SetUp {
   readonly notes: readonly string[];
 }
 
-/** What `init` needs to set up one kind of host. */
+/** The parts of `init` that are specific to one kind of host. */
 export interface LifeCycle {
   /** The options that this kind takes, besides `--restore` and `--dry-run`. */
   readonly options: readonly (keyof MachineOptions)[];

@@ -36,7 +36,7 @@ export interface ClusterSecrets {
   readonly recoveryKeys: readonly RecoveryKey[];
 }
 
-/** What was found in the secrets file or folder. */
+/** The secrets that were found in the secrets file or folder. */
 interface StoredSecrets extends Pick<ClusterSecrets, 'unlockCodeFile' | 'passwordFile' | 'recoveryKeys'> {
   readonly trustAnchor: string | undefined;
 }

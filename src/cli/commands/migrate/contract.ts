@@ -26,7 +26,7 @@ export interface Problem {
   readonly cause: string;
   /** An ARN, `s3://bucket/key` or a path. The text comes from the source, and is not escaped. */
   readonly subject: string;
-  /** What happened and what to do. All problems with the same cause have the same advice. */
+  /** An explanation and the next step. All problems with the same cause have the same advice. */
   readonly advice: string;
   /** A command that carries out the advice for this subject, quoted for a shell and safe to print. */
   readonly command?: string;

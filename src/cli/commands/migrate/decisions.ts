@@ -10,7 +10,7 @@ export interface Decision {
   /** A digest of the question and its subject, so that an answer no longer applies if the subject changes. */
   readonly id: string;
   readonly subject: string;
-  /** What was found, and what happens if the user accepts. */
+  /** A description of the finding, and of the effect of accepting it. */
   readonly text: string;
   /**
    * Whether the whole run stops until the decision is accepted. Otherwise only its subject is left unchanged.
