@@ -12,9 +12,20 @@ import { eventually } from './clock.ts';
 import { Machine } from './machine.ts';
 import { bytesIn, totalOf } from './resources.ts';
 import { addressOf, dataOf, Site, sealOf } from './site.ts';
-import { postgresAt, prefixAt, type Storage } from './storage.ts';
+import { postgresAt, prefixAt, type Sizes, type Storage } from './storage.ts';
 
 const NEW_KEY = '-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes';
+/**
+ * The size of each table's files, including its indexes, dead rows and free space. The partitions of a table
+ * are added together, and so are the system catalogs.
+ */
+const RELATION_SIZES = `
+  SELECT
+    CASE WHEN relnamespace::regnamespace::text = 'lockholm' THEN regexp_replace(relname, '_[0-9]+$', '')
+      ELSE 'catalogs' END AS name,
+    sum(pg_total_relation_size(oid)) AS bytes
+  FROM pg_class WHERE relkind = 'r' AND NOT relisshared GROUP BY name`;
+
 const nextSealOf = (node: Machine): string => join(dirname(sealOf(node)), 'next-seal');
 
 export class Nodes extends Site {
@@ -116,9 +127,13 @@ export class Nodes extends Site {
   }
 
   async measureDisks() {
-    const [database] = await sql(this.#database, 'SELECT pg_database_size(current_database()) AS size');
-    const folders = [...this.servers.map(dataOf), this.#volumes.path('data')];
-    const data = Number(database?.size) + bytesIn(...folders) + totalOf(await this.storage.content.list());
+    const relations = await sql(this.#database, RELATION_SIZES);
+    const data: Sizes = [
+      ...relations.map(({ name, bytes }) => [`PostgreSQL ${name}`, Number(bytes)] as const),
+      ['data directories of the nodes', bytesIn(...this.servers.map(dataOf))],
+      ['volume host', bytesIn(this.#volumes.path('data'))],
+      ['object bucket', totalOf(await this.storage.content.list())],
+    ];
     return { data, backup: totalOf(await this.storage.backup.list()) };
   }
 

@@ -5,7 +5,7 @@ import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { Machine } from './machine.ts';
 import { bytesIn } from './resources.ts';
 import { addressOf, dataOf, Site, sealOf } from './site.ts';
-import { folderAt, sqliteIn } from './storage.ts';
+import { folderAt, type Sizes, sqliteIn } from './storage.ts';
 
 export class OneServer extends Site {
   readonly servers = [new Machine('server')] as const;
@@ -45,6 +45,7 @@ export class OneServer extends Site {
   }
 
   async measureDisks() {
-    return { data: bytesIn(dataOf(this.operator)), backup: bytesIn(this.#backup) };
+    const data: Sizes = [['data directory', bytesIn(dataOf(this.operator))]];
+    return { data, backup: bytesIn(this.#backup) };
   }
 }

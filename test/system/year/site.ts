@@ -9,7 +9,7 @@ import { person, runFile, signedBy } from '../../support/custodians.ts';
 import { eventually, HOUR_MS } from './clock.ts';
 import type { Machine } from './machine.ts';
 import { periods } from './options.ts';
-import type { Storage } from './storage.ts';
+import type { Sizes, Storage } from './storage.ts';
 
 const CUSTODIANS = ['ana', 'ben', 'cho'];
 
@@ -47,8 +47,8 @@ export abstract class Site {
   abstract replaceServer(): Promise<void>;
   /** Returns the time of the oldest point in the repository. */
   abstract findOldestBackup(): Promise<number>;
-  /** Returns the bytes on disk, without and in the backup. */
-  abstract measureDisks(): Promise<{ readonly data: number; readonly backup: number }>;
+  /** Returns the bytes on disk: for each place that stores data, and for the whole backup. */
+  abstract measureDisks(): Promise<{ readonly data: Sizes; readonly backup: number }>;
   /** The step of the alert about the operator's own certificate. A server that issues its own has none. */
   renewCertificate?(): Promise<void>;
   /** Gives the other nodes the settings of the first, while they run. */

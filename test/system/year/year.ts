@@ -24,7 +24,15 @@ import { Nodes } from './nodes.ts';
 import { OneServer } from './one-server.ts';
 import { options, periods } from './options.ts';
 import { drawSamples } from './plot.ts';
-import { bytesIn, checkGrowth, measureParts, memoryOf, openFilesOf, type Sample } from './resources.ts';
+import {
+  bytesIn,
+  checkGrowth,
+  measureParts,
+  memoryOf,
+  openFilesOf,
+  type Sample,
+  totalOf,
+} from './resources.ts';
 import { Tenant } from './tenant.ts';
 
 const lastDay = Number(options.days);
@@ -96,7 +104,7 @@ async function takeSample(): Promise<void> {
     day: today(),
     memory: memoryOf(operator),
     openFiles: openFilesOf(operator),
-    data,
+    data: totalOf(data),
     backup,
     newHashes,
     restOfBackup: backup - snapshots * newHashes,
@@ -109,7 +117,8 @@ async function takeSample(): Promise<void> {
     writeFileSync(`${results}.tsv`, `${Object.keys(sample).join('\t')}\n`);
     writeFileSync(`${results}-parts.tsv`, 'day\tpart\tbytes\n');
   }
-  appendFileSync(`${results}-parts.tsv`, parts.map((part) => `${sample.day}\t${part.join('\t')}\n`).join(''));
+  const lines = [...data, ...parts].map((part) => `${sample.day}\t${part.join('\t')}\n`);
+  appendFileSync(`${results}-parts.tsv`, lines.join(''));
   appendFileSync(`${results}.tsv`, `${Object.values(sample).join('\t')}\n`);
   writeFileSync(`${results}.svg`, drawSamples(samples));
 }
