@@ -40,7 +40,7 @@ const rows: Readonly<Record<KindName, Row>> = {
     host: withKeyHost.tenantHost,
     setUp: () => withKeyHost.addTenantHost(),
     equip: () => withKeyHost.equipTenantHost('lockholm-secrets'),
-    unlock: () => withKeyHost.tenantHost.waitFor('lockholm key-store restore own --profile shop'),
+    unlock: () => withKeyHost.tenantHost.waitFor('lockholm key-store unlock own --profile shop'),
   },
   'volume-host': { site: nodes, host: nodes.volumeHost },
 };

@@ -25,7 +25,7 @@ type Follow = (...machines: readonly Machine[]) => Promise<string>;
 /** `replace` destroys the machine, and does only what its section says. */
 const rows: readonly { lost: string; site: Site; replace(follow: Follow): Promise<unknown> }[] = [
   {
-    lost: 'the server',
+    lost: 'The server',
     site: single,
     async replace(follow) {
       const server = await single.replaceServer();
@@ -35,7 +35,7 @@ const rows: readonly { lost: string; site: Site; replace(follow: Follow): Promis
     },
   },
   {
-    lost: 'the backup disk',
+    lost: 'The backup disk',
     site: single,
     async replace(follow) {
       await single.server.failDisk('/mnt/backups');
@@ -45,7 +45,7 @@ const rows: readonly { lost: string; site: Site; replace(follow: Follow): Promis
     },
   },
   {
-    lost: 'a node',
+    lost: 'A node',
     site: nodes,
     async replace(follow) {
       const node = await nodes.replaceFirstNode();
@@ -53,7 +53,7 @@ const rows: readonly { lost: string; site: Site; replace(follow: Follow): Promis
     },
   },
   {
-    lost: 'the database',
+    lost: 'The database',
     site: nodes,
     async replace(follow) {
       await nodes.replaceDatabase();
@@ -80,9 +80,7 @@ function runPrinted(machine: Machine, output: string): Promise<string> {
 }
 
 function blocksOf(lost: string): string[] {
-  const section = page
-    .split('\n## ')
-    .find((text) => text.toLowerCase().startsWith(`${lost.toLowerCase()}\n`));
+  const section = page.split('\n## ').find((text) => text.startsWith(`${lost}\n`));
   return [...(section ?? '').matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = '']) => block);
 }
 
