@@ -30,6 +30,15 @@ const REMEDIATIONS: Readonly<Record<string, Remediation>> = {
       site.wasLongOff = false;
     },
   },
+  RowsRefused: {
+    advice: 'lockholm admin scrub --acknowledge',
+    hasCause: (site) => site.rowDamagedAt !== undefined,
+    async apply(site) {
+      await site.awaitRepair('row', site.rowDamagedAt ?? assert.fail());
+      await site.operator.run('admin scrub --acknowledge');
+      site.rowDamagedAt = undefined;
+    },
+  },
   CertificateExpiring: {
     advice: 'Replace its files, and run `lockholm admin reload`',
     hasCause: (site) => site.renewCertificate !== undefined,

@@ -32,19 +32,23 @@ export async function checkAges(site: Site): Promise<void> {
 /** The tenant's events must be there until the retention ends, and no longer. */
 export async function checkRetention(tenant: Tenant): Promise<void> {
   const { site } = tenant;
-  const countBefore = async (days: number): Promise<number> => {
+  const hasEventOlderThan = async (days: number): Promise<boolean> => {
     const input = { EndTime: Date.now() / 1000 - days * 86_400, MaxResults: 1 };
-    return (await tenant.json('cloudtrail:LookupEvents', input)).Events.length;
+    let page = await tenant.json('cloudtrail:LookupEvents', input);
+    // A page is limited in time, so a busy server can return an empty page that is not the last.
+    while (page.Events.length === 0 && page.NextToken !== undefined)
+      page = await tenant.json('cloudtrail:LookupEvents', { ...input, NextToken: page.NextToken });
+    return page.Events.length > 0;
   };
   // A segment has a day of entries, and is removed whole. A leader may wait a minute before it does that,
   // and on nodes each skip of the clock ends its term sooner.
   if (site.isOverdue(0))
     await eventually('the audit log does not expire', async () =>
-      assert.equal(await countBefore(periods.log + 3), 0),
+      assert.equal(await hasEventOlderThan(periods.log + 3), false),
     );
   // The server may have been off for nine days.
   if (Date.now() - site.logBeganAt > periods.log * DAY_MS)
-    assert.equal(await countBefore(periods.log - 11), 1, 'the audit log has expired early');
+    assert.ok(await hasEventOlderThan(periods.log - 11), 'the audit log has expired early');
 }
 
 export async function runOperatorChecks({ operator }: Site): Promise<void> {

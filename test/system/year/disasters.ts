@@ -79,7 +79,7 @@ export const disasters: Readonly<Record<string, Disaster>> = {
   async 'a reboot of a tenant’s machine'(_site, { tenant }) {
     await tenant.machine.crash();
     await tenant.startHost();
-    await tenant.run('key-store restore vault');
+    await tenant.run('key-store unlock vault');
   },
 
   'a rekey': (_site, { objects }) => objects.rekey(),

@@ -3,12 +3,12 @@
  * is dealt with a day later, so the daily chores meet it in between.
  */
 import assert from 'node:assert/strict';
-import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { flipped } from '../../server/scrub/estate.ts';
 import type { Random } from '../../support/random.ts';
-import { eventually, skip } from './clock.ts';
+import { attendToAlerts } from './alerts.ts';
+import { skip } from './clock.ts';
 import type { Customer } from './customer.ts';
-import { dataOf, type Site } from './site.ts';
+import type { Site } from './site.ts';
 import type { Place } from './storage.ts';
 
 /** Causes the mishap, and returns the step of the next day. */
@@ -21,14 +21,6 @@ const IN_CONTENT = /^(?!packs\/)/;
 const IN_BACKUP = /^files\/(?!..\/journal)/;
 
 const flipOneBit = (bytes: Uint8Array, random: Random) => flipped(bytes, random.below(8 * bytes.length));
-
-/** Waits until the server reports a repair of that kind since the time `since`. */
-const awaitRepair = (site: Site, kind: string, since: number) =>
-  eventually('the damage is repaired', async () => {
-    const { Repairs, Damage } = await callOperator(dataOf(site.operator), 'DescribeScrub', {});
-    const isRepaired = Repairs.some(({ Kind, Time }) => Kind === kind && Date.parse(Time) >= since);
-    assert.ok(isRepaired && Damage.length === 0, JSON.stringify({ last: Repairs.at(-1), Damage }));
-  });
 
 async function damageFile(place: Place, names: RegExp, size: number, random: Random): Promise<void> {
   const isNear = (bytes: number): boolean => size <= bytes && bytes < size + OVERHEAD;
@@ -48,10 +40,13 @@ export const mishaps: Readonly<Record<string, Mishap>> = {
       ['bucket', `%${archive.bucket}`],
       ['object', `%${archive.bucket}/small%`],
     ] as const);
+    // Only a row that affects authorization raises an alert.
+    if (table !== 'object') site.rowDamagedAt = since;
     await site.storage.changeRow(table, id, (content) => flipOneBit(content, random));
     return async () => {
-      await awaitRepair(site, 'row', since);
-      await site.operator.run('admin scrub --acknowledge');
+      await site.awaitRepair('row', since);
+      await attendToAlerts(site);
+      assert.equal(site.rowDamagedAt, undefined, 'the repair of a row raised no alert');
       await archive.read();
     };
   },
@@ -62,7 +57,7 @@ export const mishaps: Readonly<Record<string, Mishap>> = {
     await damageFile(site.storage.content, IN_CONTENT, archive.size, random);
     return async () => {
       await archive.read(true);
-      await awaitRepair(site, 'content', since);
+      await site.awaitRepair('content', since);
       await archive.read();
     };
   },
@@ -73,7 +68,7 @@ export const mishaps: Readonly<Record<string, Mishap>> = {
     await damageFile(site.storage.backup, IN_BACKUP, archive.size, random);
     return async () => {
       await site.operator.run('admin scrub');
-      await awaitRepair(site, 'backup', since);
+      await site.awaitRepair('backup', since);
     };
   },
 

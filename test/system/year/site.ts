@@ -37,6 +37,8 @@ export abstract class Site {
   backupsKeptFrom = 0;
   /** Whether the server was off for so long that the operator must still confirm the clock. */
   wasLongOff = false;
+  /** When a row was damaged, until the operator has acknowledged its repair. */
+  rowDamagedAt: number | undefined;
   /** Each restore begins a new audit log. */
   logBeganAt = Date.now();
   reviewedAt = Date.now();
@@ -124,6 +126,15 @@ export abstract class Site {
     await this.start(operator);
     this.sign('server/custodians.json', ...CUSTODIANS);
     await operator.run('custodians run server/custodians.json');
+  }
+
+  /** Waits until the server reports a repair of that kind since the time `since`. */
+  async awaitRepair(kind: string, since: number): Promise<void> {
+    await eventually('the damage is repaired', async () => {
+      const { Repairs, Damage } = await callOperator(dataOf(this.operator), 'DescribeScrub', {});
+      const isRepaired = Repairs.some(({ Kind, Time }) => Kind === kind && Date.parse(Time) >= since);
+      assert.ok(isRepaired && Damage.length === 0, JSON.stringify({ last: Repairs.at(-1), Damage }));
+    });
   }
 
   /** Waits until the jobs are done, and the backup has all that came before the last skip. */
