@@ -1,7 +1,8 @@
 /**
  * The jobs that `--skip-long` leaves out, so that a run fits the time of CI on two slow cores. Each one
- * repeats under load, on another platform or with another client what other tests check, or tests a tool for
- * developers. The gate selects them as usual, and `--all` alone runs them all, as the shards on GitHub do.
+ * repeats under load, on another platform, with another client or on other data what other tests check, or
+ * tests a tool for developers. The gate selects them as usual, and `--all` alone runs them all, as the shards
+ * on GitHub do.
  */
 import type { Job } from './plan.ts';
 
@@ -16,6 +17,7 @@ const LONG_FILES = [
   'test/system/docs/new-service.system.test.ts',
   'test/system/events/events.system.test.ts',
   'test/system/examples/terraform.system.test.ts',
+  'test/system/fixtures/0.6.0.system.test.ts',
   'test/tools/cluster/command.system.test.ts',
   'test/verify/verify-log.system.test.ts',
 ];

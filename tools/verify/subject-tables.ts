@@ -112,8 +112,8 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/system/chaos/full-backup': ['src/server/backup/'],
   'test/system/chaos/start-refusals': ['src/keys/seal/', 'src/server/recovery/', 'src/server/rotation/'],
   'test/system/fixtures/': ['test/vectors/', 'src/server/backup/repository/', 'src/server/backup/restore/'],
-  // This code reads stored rows and exported evidence.
-  'test/system/fixtures/0.5.0': [
+  // The tests of each release's fixtures. This code reads stored rows and exported evidence.
+  'test/system/fixtures/0.': [
     ...['cloudhsm', 'ebs', 'ec2', 'iam', 'kms', 's3', 'xks'].map(service),
     'src/server/log-tree/',
     'src/server/rotation/',

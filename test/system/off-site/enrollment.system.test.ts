@@ -208,6 +208,15 @@ test('the right code completes the enrollment with a first pull, whose age docto
   assert.match(output, new RegExp(`last good pull ended \\d+ minutes? ago: /mnt/copies/lockholm/${run}`));
 });
 
+test('that pull used the same configuration file as version 0.6.0 writes', async () => {
+  const [, key = ''] = (await server.run('cat /etc/ssh/ssh_host_ed25519_key.pub')).split(' ');
+  const fixture = await vault.run('cat /opt/lockholm/test/vectors/0.6.0/lockholm-pull.conf');
+  assert.equal(
+    await vault.run('cat /etc/lockholm-pull.conf'),
+    fixture.replace('=PORT', `=${sshPort}`).replace('=KEY', `=${key}`),
+  );
+});
+
 test('the key of the backup machine can only read the repository', async () => {
   const asPuller = 'cd /; runuser -u lockholm-pull --';
   const rsync = `${asPuller} rsync -e '${SSH}'`;
