@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { BlockList } from 'node:net';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { assertDefined } from '../../src/base/ids.ts';
 import { BudgetExceeded, StepBudget } from '../../src/base/scheduling/step-budget.ts';
 import { bounds } from '../../src/policy/bounds.ts';

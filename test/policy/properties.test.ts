@@ -1,7 +1,7 @@
 /** Properties that hold for every policy and request. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { StepBudget } from '../../src/base/scheduling/step-budget.ts';
 import { PolicyError, parsePolicy } from '../../src/policy/document.ts';
 import { compileWildcards, matches } from '../../src/policy/pattern.ts';

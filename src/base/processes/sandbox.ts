@@ -85,8 +85,8 @@ function packageFolders(names: readonly string[]): readonly string[] {
     const folder = dirname(manifest);
     if (found.has(folder)) return;
     found.add(folder);
-    const { dependencies = {} } = JSON.parse(readFileSync(manifest, 'utf8')) as { dependencies?: object };
-    for (const dependency of Object.keys(dependencies)) add(dependency, manifest);
+    const { dependencies, peerDependencies } = JSON.parse(readFileSync(manifest, 'utf8'));
+    for (const dependency of Object.keys({ ...dependencies, ...peerDependencies })) add(dependency, manifest);
   };
   for (const name of names) add(name, import.meta.filename);
   return [...found];

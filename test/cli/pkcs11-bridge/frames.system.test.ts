@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { functions } from '../../../src/cli/pkcs11-bridge/bridge.ts';
 import { MAX_REQUEST } from '../../../src/cli/pkcs11-bridge/rpc/stream.ts';
 import { CKA, CKM, CKO } from '../../../src/keys/pkcs11/constants.ts';

@@ -60,7 +60,7 @@ interface KindRow<Item> extends KindFacts {
    * Returns the encryption setting: undefined if a call failed, or `unknown` if a field is missing or has an
    * unrecognised value.
    */
-  key(item: Item, found: NamedResource): Later<KeySetting | readonly KeySetting[] | undefined>;
+  key(item: NoInfer<Item>, found: NamedResource): Later<KeySetting | readonly KeySetting[] | undefined>;
   /** Returns the external access, or undefined if access depends only on settings that are not examined. */
   openings?(item: Item, found: NamedResource): Later<readonly Opening[] | undefined>;
   /** By default, a resource is in use, and shares its data key with no other. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { StructureShape } from '../../../../src/base/aws/shape.ts';
 import { operations } from '../../../../src/base/aws/shapes/kms.ts';
 import { compileDecoder } from '../../../../src/server/platform/api/json/decode.ts';

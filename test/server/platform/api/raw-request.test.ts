@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { after, before, describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HttpHead } from '../../../../src/base/net/http-head.ts';
 import { readRawRequest } from '../../../../src/server/platform/api/http/raw-request.ts';
 import { rounds } from '../../../support/random.ts';

@@ -47,6 +47,8 @@ test('invalid CBOR, and types that do not match the shape, are refused', () => {
   const bodies = [
     Buffer.from('ff', 'hex'),
     Buffer.from('a1', 'hex'),
+    // A name that is not valid UTF-8.
+    Buffer.from('a1644e616d6561ff', 'hex'),
     Buffer.alloc(100_000, 0x81),
     cbor([1]),
     cbor(new Map([[1, 2]])),

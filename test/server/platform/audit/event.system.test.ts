@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { canonicalJson } from '../../../../src/base/text/canonical-json.ts';
 import type { Json, JsonObject } from '../../../../src/base/text/json.ts';
 import { isOwnerCopy } from '../../../../src/server/platform/audit/contract.ts';

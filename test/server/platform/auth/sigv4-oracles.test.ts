@@ -4,7 +4,7 @@ import { after, before, describe, test } from 'node:test';
 import { Sha256 } from '@aws-crypto/sha256-js';
 import { SignatureV4 } from '@smithy/signature-v4';
 import aws4 from 'aws4';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HttpHead } from '../../../../src/base/net/http-head.ts';
 import { SigV4Verifier } from '../../../../src/server/platform/auth/sigv4/verifier.ts';
 import { rounds } from '../../../support/random.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { validateHeaderValue } from 'node:http';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { answerHeaders } from '../../../../src/server/platform/api/http/response-headers.ts';
 import { decodeWords, encodeWords } from '../../../../src/server/platform/api/rest-xml/encoded-words.ts';
 

@@ -44,7 +44,7 @@ export function compileBody(shape: StructureShape): (body: Buffer) => Fields {
 function parse(body: Buffer): unknown {
   try {
     if (body.length > MAX_VALUES) checkValueCount(body);
-    const options = { useMaps: true, strictUtf8: true, tags: { [EPOCH_TAG]: epochTime } };
+    const options = { useMaps: true, rejectInvalidUtf8: true, tags: { [EPOCH_TAG]: epochTime } };
     return withObjects(decode(body, options));
   } catch (error) {
     throw error instanceof ServiceError ? error : serialization();

@@ -58,7 +58,7 @@ function decoded(bytes: Uint8Array): unknown {
     return decode(bytes, {
       useMaps: true,
       rejectDuplicateMapKeys: true,
-      strictUtf8: true,
+      rejectInvalidUtf8: true,
       tags: { [COSE_SIGN1_TAG]: (content) => content() },
     });
   } catch {
