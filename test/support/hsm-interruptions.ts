@@ -113,7 +113,16 @@ export class LocalHsm {
     });
   }
 
-  /** Like a kill: nothing else is written. */
+  /** Stops the HSM and its timers, and closes its files. */
+  stop(): void {
+    this.machine.stop();
+    this.drop();
+  }
+
+  /**
+   * Like a kill: nothing else is written. An unlocked HSM keeps its timers, which would use the closed file
+   * descriptors a minute later, so a test file that shares its process must call `stop` instead.
+   */
   drop(): void {
     for (const fd of this.#fds) closeSync(fd);
   }

@@ -34,7 +34,7 @@ const ALICE: Session = {
 };
 active.hsm.parts.sessions.add(ALICE);
 after(() => {
-  local.drop();
+  local.stop();
   rmSync(folder, { recursive: true, force: true });
 });
 

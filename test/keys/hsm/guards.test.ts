@@ -24,8 +24,7 @@ const sessionOf = (user: string): Session => ({
 });
 
 async function again(hsm: LocalHsm): Promise<LocalHsm> {
-  hsm.machine.stop();
-  hsm.drop();
+  hsm.stop();
   return new LocalHsm({ ...hsm.plan, mark: hsm.mark }).start();
 }
 
@@ -49,7 +48,7 @@ test('wrong storage keys are logged as a count', async () => {
       ['ok', undefined],
     ],
   );
-  hsm.drop();
+  hsm.stop();
 });
 
 test('an unknown mode is refused', async () => {
@@ -79,7 +78,7 @@ test("a stored share of a key store's key is not valid", async () => {
   );
   assert.throws(() => keys.forUse('kms', sessionOf('alice'), 'kms'), { code: 'not-found' });
   assert.deepEqual(keys.info(keys.visible('kms', sessionOf('kmsuser'))).sharedWith, []);
-  hsm.drop();
+  hsm.stop();
 });
 
 test('a key that needs approvals is refused, because this version cannot check them', async () => {
@@ -99,7 +98,7 @@ test('a key that needs approvals is refused, because this version cannot check t
     unlocked.vault.put('key', 'handle', keyOf('alice', { ...made, extension }));
     assert.throws(() => keys.visible('handle', sessionOf('alice')), { code: 'not-allowed' });
   }
-  hsm.drop();
+  hsm.stop();
 });
 
 test('an HSM that is erased during its activation stays erased', async () => {
@@ -115,8 +114,7 @@ test('an HSM that is erased during its activation stays erased', async () => {
 test('an altered superblock cannot change the reaction to tampering', async () => {
   const first = await new LocalHsm({ folder: folder(), mode: 'unattended' }).start();
   await first.activate();
-  first.machine.stop();
-  first.drop();
+  first.stop();
   for (const name of ['slot-a', 'slot-b'] as const) {
     const slot = readFileSync(first.path(name));
     const body = slot.subarray(0, slot.length - 32);
@@ -138,8 +136,7 @@ test('a truncated audit log is detected even if nothing else was stored since', 
   await first.activate();
   first.machine.audit?.write('LOGIN', { user: 'admin' });
   const { size } = statSync(first.path('audit'));
-  first.machine.stop();
-  first.drop();
+  first.stop();
   truncateSync(first.path('audit'), size);
   const hsm = await new LocalHsm({ ...first.plan, mark: first.mark }).start();
   assert.equal(hsm.machine.state, 'halted');
