@@ -83,7 +83,7 @@ try {
   const mib = maxRSS / 1024;
   const cpu = (userCPUTime + systemCPUTime) / 1e6;
   console.log(
-    `judging ${resources.length} resources under ${keys.length} keys took ${seconds.toFixed(1)} s, ${cpu.toFixed(1)} s of CPU and ${mib.toFixed(0)} MiB`,
+    `evaluating ${resources.length} resources under ${keys.length} keys took ${seconds.toFixed(1)} s, ${cpu.toFixed(1)} s of CPU and ${mib.toFixed(0)} MiB`,
   );
   if (status !== 0 || seconds >= 10 || mib >= 300) process.exitCode = 1;
 } finally {

@@ -82,7 +82,7 @@ try {
     if (!IsRunning) throw new Error('the scrub has ended within a turn, so use more objects');
     console.log(Checks.map(({ Name, Items }) => `${Name}: ${Items}`).join(', '));
     if (turn + 1 === Number(values.turns)) break;
-    // The next turn must be without it, so it is finished in a hurry.
+    // The next turn must run without the scrub, so finish the pass at full speed.
     await callOperator(data, 'StartScrub', {});
     while ((await callOperator(data, 'DescribeScrub', {})).IsRunning) await delay(500);
   }
