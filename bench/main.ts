@@ -50,9 +50,9 @@ const groups: readonly Group[] = [
 ];
 const choices: Choices = Object.fromEntries(groups.map(({ name, contenders }) => [name, contenders]));
 
-const isWanted = ({ contenders, operations }: Group, bench: Workbench): boolean =>
-  contenders.some((name) => bench.wants(name)) &&
-  operations.some((operation) => bench.options.operations.includes(operation));
+const isWanted = ({ name, operations }: Group, { options }: Workbench): boolean =>
+  (options.groups?.includes(name) ?? true) &&
+  operations.some((operation) => options.operations.includes(operation));
 
 const measureAll = async (bench: Workbench): Promise<Report> => {
   const tables: Table[] = [];

@@ -39,6 +39,8 @@ export interface Options {
   readonly sizes: readonly SizeName[];
   /** Names of contenders; empty for all. */
   readonly only: readonly string[];
+  /** Names of groups; absent for all. Several groups can have the same contender. */
+  readonly groups?: readonly string[];
   /** The commit to compare the working tree with, instead of comparing contenders. */
   readonly against: string | undefined;
   readonly json: boolean;
@@ -128,11 +130,13 @@ const oneOf = <const Name extends string>(option: string, names: readonly Name[]
   return found;
 };
 
-/** A group's name stands for all of its contenders. */
-const chosen = (choices: Choices, text: string): readonly string[] => {
-  const names = new Set([...Object.keys(choices), ...Object.values(choices).flat()]);
-  const name = oneOf('only', [...names], text);
-  return choices[name] ?? [name];
+/** Parses `--only`. A group's name selects all its contenders, and a contender's name all its groups. */
+const chosen = (choices: Choices, text: string): Pick<Options, 'only' | 'groups'> => {
+  const known = [...new Set([...Object.keys(choices), ...Object.values(choices).flat()])];
+  const names = list(text).map((each) => oneOf('only', known, each));
+  const groupsOf = (name: string) =>
+    name in choices ? [name] : Object.keys(choices).filter((group) => choices[group]?.includes(name));
+  return { only: names.flatMap((name) => choices[name] ?? [name]), groups: names.flatMap(groupsOf) };
 };
 
 const parse = (args: readonly string[]) => {
@@ -166,7 +170,7 @@ export const readOptions = (args: readonly string[], choices: Choices): Options 
     connections: list(values.connections).map((text) => count('connections', text, 512)),
     operations: list(values.operations).map((text) => oneOf('operations', operationNames, text)),
     sizes: list(values.sizes).map((text) => oneOf('sizes', sizeNames, text)),
-    only: values.only === undefined ? [] : list(values.only).flatMap((text) => chosen(choices, text)),
+    ...(values.only === undefined ? { only: [] } : chosen(choices, values.only)),
     against: values.against,
     json: values.json,
   };

@@ -68,6 +68,14 @@ test('a group name selects all of its contenders', () => {
   assert.deepEqual(only, ['sse-s3', 'sse-kms', 'moto']);
 });
 
+test('a group name does not select other groups with the same contenders', () => {
+  const choices = { kms: ['lockholm', 'moto'], log: ['lockholm'], s3: ['sse-s3'] };
+  const groupsOf = (only: string) => readOptions(['--only', only], choices)?.groups;
+  assert.deepEqual(groupsOf('kms'), ['kms']);
+  assert.deepEqual(groupsOf('log,sse-s3'), ['log', 's3']);
+  assert.deepEqual(groupsOf('lockholm'), ['kms', 'log']);
+});
+
 test('the CPU time of a busy process is measured', { skip: process.platform !== 'linux' }, () => {
   const before = cpuSeconds(process.pid) ?? 0;
   const until = process.cpuUsage().user + 100_000;
