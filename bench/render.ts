@@ -99,7 +99,7 @@ export const renderReport = ({ machine, options, firstAnswerSeconds, skipped, ta
     renderMachine(machine),
     `Medians of ${options.rounds} rounds of ${options.seconds} s; max is over all rounds.\n`,
     ...tables.map((table) => `${renderTable(table)}\n`),
-    `From start to first answer: ${starts.join(', ')}`,
+    ...(starts.length > 0 ? [`From start to first answer: ${starts.join(', ')}`] : []),
     ...Object.entries(skipped).map(([name, reason]) => `Skipped ${name}: ${reason}`),
   ].join('\n');
 };
