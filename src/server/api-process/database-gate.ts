@@ -28,6 +28,7 @@ import type { ReconcilerParts } from '../recovery/newest-point.ts';
 import { NodeHistory } from '../recovery/node-history.ts';
 import { Reconciler } from '../recovery/reconciler.ts';
 import { readChoice } from '../recovery/recovery-mode.ts';
+import { releaseLease } from '../recovery/stored-state.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { waitForRestore } from './postgres.ts';
 import { recoveryModeApiProcess } from './recovery-mode.ts';
@@ -146,7 +147,11 @@ export async function watchGate(
       const outcome = await reconciler.attempt();
       if (outcome.is === 'held') return outcome.hold.reason;
       if (outcome.is === 'waiting') continue;
-      if (!outcome.isIntact) return 'the database has lost commits';
+      if (!outcome.isIntact) {
+        // If this fails, the lease expires instead.
+        await releaseLease(reaching.database, node).catch(() => undefined);
+        return 'the database has lost commits';
+      }
       postgres.gate.pass(outcome.head);
       return undefined;
     }

@@ -101,6 +101,17 @@ export async function readLiveNodes(
   return all.filter(({ value }) => isAlive(value, time ?? newest));
 }
 
+/**
+ * Deletes the row of an API process that is about to exit, as a clean stop does. The next API process has a
+ * new name, so the row would otherwise keep every node from becoming the leader until its lease has expired.
+ *
+ * The process can no longer commit, because it has not passed the gate. The deletion therefore bypasses the
+ * list of changes, and the other nodes notice it at their next heartbeat. A leader's commits are fenced by
+ * its term and not by this row, so the deletion cannot let two leaders write.
+ */
+export const releaseLease = (database: Queryable, node: string) =>
+  database.query('DELETE FROM lockholm.stored_row WHERE tbl = $1 AND id = $2', [nodeTable.name, node]);
+
 export const readReports = (inside: InsideGate): Promise<Report[]> =>
   inside.query<Report>(
     `SELECT node, history, made_on = pg_postmaster_start_time() AS "isCurrent", is_confirming AS "isConfirming",

@@ -7,10 +7,12 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { recoveryChoicePath } from '../../../src/base/files/data-files.ts';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { until } from '../../../tools/cluster/checker.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians, runApproved } from '../../support/custodians.ts';
 import { sql } from '../../support/postgres.ts';
+import { processesOf } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
 import { startHeld } from './recovery-mode.ts';
@@ -25,18 +27,32 @@ const kms = site.kmsAt(node.endpoint);
 const KeyId = (await kms.createKey({})).KeyMetadata?.KeyId;
 const encrypt = () => kms.encrypt({ KeyId, Plaintext: Buffer.from('secret') });
 let newcomer: Awaited<ReturnType<typeof startHeld>> | undefined;
+const apiProcesses = () => processesOf(node.pid, 'server/api-process/main');
 const run = (...args: string[]) => lockholm([...args, '--data', node.data]);
 
-test('if only events were lost, the node serves again and records a gap in every account', async () => {
+test('if only events were lost, the node gives up its lease, serves again and records a gap in every account', async () => {
   await establishCustodians(node.data);
   const standby = await site.crashLosingOnlyEvents(encrypt);
   // A writer of the database can neither hide the gap, nor choose its times.
   const forged = { number: 1, from: Date.now(), to: Date.now(), isRolledForward: true, mac: 'AAAA' };
   const failed = Date.now();
-  await site.failOver(standby, () =>
-    sql(standby.url, 'UPDATE lockholm.head SET gap = $1', [JSON.stringify(forged)]),
-  );
+  await site.failOver(standby, async () => {
+    await sql(standby.url, 'UPDATE lockholm.head SET gap = $1', [JSON.stringify(forged)]);
+    // Freeze the supervisor, so that no new API process starts and removes an expired lease.
+    process.kill(node.pid, 'SIGSTOP');
+  });
+  try {
+    await until('the API process has ended', () => apiProcesses().length === 0);
+    assert.deepEqual(await sql(standby.url, "SELECT id FROM lockholm.stored_row WHERE tbl = 'node'"), []);
+  } finally {
+    process.kill(node.pid, 'SIGCONT');
+  }
   await untilRecovered([node], failed);
+  const { Nodes } = await callOperator(node.data, 'GetStatus', {});
+  assert.deepEqual(
+    Nodes?.map(({ State }) => State),
+    ['leader'],
+  );
   await encrypt();
   const events = (await run('audit', 'tail', '--json', '--event', 'JournalGap')).stdout.trim().split('\n');
   assert.equal(events.filter((line) => line.includes('"rolledForward":false')).length, 2);
