@@ -14,7 +14,7 @@ const soaks: NamedPrograms = {
   },
   failovers: {
     file: 'test/server/recovery/with-repository.system.test.ts',
-    about: 'fails two nodes over to a lagging standby under load, FAILOVERS times',
+    about: 'measures how long two nodes take to recover from failovers to a lagging standby, FAILOVERS times',
     needsBuild: true,
     defaults: { FAILOVERS: '20' },
   },

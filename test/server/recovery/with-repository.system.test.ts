@@ -1,17 +1,21 @@
 /**
  * Failovers to an asynchronous standby, with a backup repository. The tests run in order on one site.
- * `npm run soak -- failovers` repeats the first kind FAILOVERS times.
+ * `npm run soak -- failovers` repeats the first two kinds FAILOVERS times, and prints the range of their
+ * recovery times.
  */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { readdirSync, renameSync } from 'node:fs';
+import { loadavg } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, type TestContext, test } from 'node:test';
+import type { KMS } from '@aws-sdk/client-kms';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { HistoryFile } from '../../../src/server/history/history-file.ts';
 import { until } from '../../../tools/cluster/checker.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians, runApproved } from '../../support/custodians.ts';
+import type { TestPostgres } from '../../support/postgres.ts';
 import { processesOf } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
@@ -19,6 +23,7 @@ import { startHeld } from './recovery-mode.ts';
 import { Ledger, startSite, untilRecovered } from './site.ts';
 
 await requirePrograms('postgres');
+const IS_SOAK = process.env.FAILOVERS !== undefined;
 const FAILOVERS = Number(process.env.FAILOVERS ?? 1);
 const started = new AsyncDisposableStack();
 after(() => started.disposeAsync());
@@ -38,6 +43,36 @@ async function succeeds(...args: string[]): Promise<string> {
   return stdout;
 }
 
+/** The seconds from the promotion of the standby until both nodes have answered a read, and created a key. */
+interface RecoveryTimes {
+  readonly reads: number;
+  readonly keys: number;
+}
+
+/** Fails over to the standby, and resolves when both nodes have recovered. */
+async function timeFailover(t: TestContext, standby: TestPostgres): Promise<RecoveryTimes> {
+  const failed = Date.now();
+  await site.failOver(standby);
+  const promoted = performance.now();
+  const secondsUntil = async (what: string, call: (client: KMS) => Promise<unknown>) => {
+    await Promise.all([kms, otherKms].map((client) => until(what, () => call(client).catch(() => false))));
+    return (performance.now() - promoted) / 1000;
+  };
+  const reads = await secondsUntil('the node serves', (client) => client.listKeys({}));
+  const keys = await secondsUntil('the node creates a key', (client) => client.createKey({}));
+  await untilRecovered(site.nodes, failed);
+  t.diagnostic(`reads ${reads.toFixed(1)} s, keys ${keys.toFixed(1)} s, load ${loadavg()[0]?.toFixed(1)}`);
+  return { reads, keys };
+}
+
+function reportRanges(t: TestContext, times: readonly RecoveryTimes[]): void {
+  for (const kind of ['reads', 'keys'] as const) {
+    const seconds = times.map((each) => each[kind]);
+    const range = `${Math.min(...seconds).toFixed(1)} to ${Math.max(...seconds).toFixed(1)} s`;
+    t.diagnostic(`${kind}: both nodes recovered ${range} after the promotion (rounds: ${times.length})`);
+  }
+}
+
 test('a restart of PostgreSQL restarts no API process, and leaves no gap', async () => {
   await ledger.round(kms);
   await site.primary().stop('immediate');
@@ -49,22 +84,35 @@ test('a restart of PostgreSQL restarts no API process, and leaves no gap', async
 });
 
 test('after a failover under load the nodes serve again unattended, with every key and revocation', async (t) => {
-  for (let round = 1; round <= FAILOVERS; round++)
+  const times: RecoveryTimes[] = [];
+  for (let round = 0; round < FAILOVERS; round++)
     await ledger.underLoad([kms, otherKms], async () => {
       const standby = await site.laggingStandby();
       await ledger.grows(randomInt(3, 12));
-      const failed = Date.now();
-      await site.failOver(standby);
-      await untilRecovered(site.nodes, failed);
+      times.push(await timeFailover(t, standby));
       await ledger.grows(2);
-      t.diagnostic(`failover ${round}: keys were created again after ${Date.now() - failed} ms`);
     });
+  reportRanges(t, times);
   await ledger.assertKept(otherKms);
   const gaps = await succeeds('audit', 'tail', '--json', '--event', 'JournalGap', '--data', first.data);
   assert.match(
     gaps,
     /"rolledForward":true.*arn:aws:iam::000000000000:root|000000000000:root.*"rolledForward":true/,
   );
+});
+
+// The backup usually has nothing that this standby lacks, so the database is not rolled forward.
+test('after a failover that loses only the events of reads, the nodes create keys again', {
+  skip: !IS_SOAK && 'npm run soak -- failovers runs it',
+}, async (t) => {
+  const times: RecoveryTimes[] = [];
+  for (let round = 0; round < FAILOVERS; round++) {
+    const standby = await site.laggingStandby();
+    await kms.listKeys({});
+    times.push(await timeFailover(t, standby));
+  }
+  reportRanges(t, times);
+  await ledger.assertKept(otherKms);
 });
 
 test('a kill at each stage of rolling forward is survived', async () => {
