@@ -67,10 +67,10 @@ test('a batch yields to the event loop, and ends when its total is spent', async
   assert.throws(() => budget.spend(1), BudgetExceeded);
 });
 
-test('the scanner finds the variables that their grammar describes', () => {
+test('the scanner finds the variables that their grammar describes', async () => {
   const grammar = /\$\{([^}',]+)(?:,\s*'([^']*)')?\}/g;
   const unit = fc.constantFrom('${', '}', "'", ',', ", '", "'}", ' ', 'a', '*', '$');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit, maxLength: 20, size: 'max' }), (text) => {
       const expected = [...text.matchAll(grammar)].map(({ 0: whole, 1: key, 2: fallback, index }) => ({
         key: key?.trimEnd(),
@@ -84,7 +84,7 @@ test('the scanner finds the variables that their grammar describes', () => {
   );
 });
 
-test("IpAddress agrees with Node's BlockList", () => {
+test("IpAddress agrees with Node's BlockList", async () => {
   const { compile } = assertDefined(operatorNamed('IpAddress'), 'operator');
   const familyOf = (address: string) => (address.includes(':') ? 'ipv6' : 'ipv4');
   const close = fc.constantFrom(
@@ -101,7 +101,7 @@ test("IpAddress agrees with Node's BlockList", () => {
     '::FFFF:a00:1',
   );
   const address = fc.oneof(fc.ipV4(), fc.ipV6(), close, close);
-  fc.assert(
+  await fc.assert(
     fc.property(address, address, fc.nat(128), (network, value, bits) => {
       const length = familyOf(network) === 'ipv4' ? bits % 33 : bits;
       const list = new BlockList();

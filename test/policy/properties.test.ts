@@ -74,8 +74,8 @@ const policies = fc.record(
 const decided = (asked: unknown, written: unknown): DecisionResult['decision'] =>
   decideCase({ request: asked, policies: written }).decision;
 
-test('adding a Deny never allows anything', () => {
-  fc.assert(
+test('adding a Deny never allows anything', async () => {
+  await fc.assert(
     fc.property(request, policies, statement(false), (asked, written, added) => {
       const before = decided(asked, written);
       const deny = { Version: '2012-10-17', Statement: [{ ...added, Effect: 'Deny' }] };
@@ -85,12 +85,12 @@ test('adding a Deny never allows anything', () => {
   );
 });
 
-test('the order of statements and policies does not matter', () => {
+test('the order of statements and policies does not matter', async () => {
   const reversed = (each: { Version: string; Statement: object[] }) => ({
     ...each,
     Statement: each.Statement.toReversed(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(request, policies, (asked, written) => {
       const turned = {
         ...written,
@@ -102,8 +102,8 @@ test('the order of statements and policies does not matter', () => {
   );
 });
 
-test('a boundary and a session policy never widen what is allowed', () => {
-  fc.assert(
+test('a boundary and a session policy never widen what is allowed', async () => {
+  await fc.assert(
     fc.property(request, policies, policy(), oneOf('boundary', 'session'), (asked, written, added, kind) => {
       const { boundary, session, ...open } = written;
       const limited = decided(asked, { ...open, [kind]: [added] });
@@ -112,13 +112,13 @@ test('a boundary and a session policy never widen what is allowed', () => {
   );
 });
 
-test('the parser throws only PolicyError, for any input', () => {
+test('the parser throws only PolicyError, for any input', async () => {
   const json = fc.json({ maxDepth: 4 });
   const almost = fc.tuple(policy(true), fc.nat(), fc.string({ maxLength: 2 })).map(([written, at, noise]) => {
     const text = JSON.stringify(written);
     return text.slice(0, at % text.length) + noise + text.slice((at % text.length) + 1);
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(json, almost, fc.string()), (text) => {
       try {
         parsePolicy(text, 'resource');
@@ -130,10 +130,10 @@ test('the parser throws only PolicyError, for any input', () => {
   );
 });
 
-test('wildcards match as an equivalent regular expression does', () => {
+test('wildcards match as an equivalent regular expression does', async () => {
   const letters = (alphabet: string): fc.Arbitrary<string> =>
     fc.array(oneOf(...alphabet), { maxLength: 40 }).map((each) => each.join(''));
-  fc.assert(
+  await fc.assert(
     fc.property(letters('aaab😀*?'), letters('aaaab😀'), (pattern, text) => {
       const expression = new RegExp(`^${pattern.replaceAll(/\*+/g, '.*').replaceAll('?', '.')}$`, 'su');
       assert.equal(matches(compileWildcards(pattern), text, new StepBudget()), expression.test(text));

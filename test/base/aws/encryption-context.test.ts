@@ -19,11 +19,11 @@ test('pairs are sorted by key bytes, and each string is length-prefixed', () => 
   assert.equal(bytes.subarray(8, 11).toString(), first);
 });
 
-test('equal bytes mean equal contexts, and the order of pairs does not matter', () => {
+test('equal bytes mean equal contexts, and the order of pairs does not matter', async () => {
   const context = fc.dictionary(fc.string({ unit: 'grapheme' }), fc.string({ unit: 'grapheme' }), {
     maxKeys: 5,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(context, context, (a, b) => {
       const reversed = Object.fromEntries(Object.entries(a).reverse());
       assert.deepEqual(canonicalContext(reversed), canonicalContext(a));

@@ -155,7 +155,7 @@ test('every KMS operation has a body size limit derived from its model', () => {
   assert.ok(jsonBodyLimit(operations.Decrypt.input) > (262_144 / 3) * 4);
 });
 
-test('fuzz: any JSON decodes to a valid input or is refused as a client error', () => {
+test('fuzz: any JSON decodes to a valid input or is refused as a client error', async () => {
   const member = fc.oneof(fc.jsonValue({ maxDepth: 3 }), fc.base64String(), fc.string({ unit: 'binary' }));
   for (const { name, input } of Object.values(operations)) {
     const read = compileDecoder(input);
@@ -163,7 +163,7 @@ test('fuzz: any JSON decodes to a valid input or is refused as a client error', 
     const body = fc.record(Object.fromEntries(Object.keys(input.members).map((key) => [key, member])), {
       requiredKeys: [],
     });
-    fc.assert(
+    await fc.assert(
       fc.property(body, (value) => {
         try {
           validate(read(parseBody(Buffer.from(JSON.stringify(value)))));

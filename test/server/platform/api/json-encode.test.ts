@@ -28,7 +28,7 @@ test('a value that does not fit its shape is an internal error', () => {
   }
 });
 
-test('values survive encoding and decoding', () => {
+test('values survive encoding and decoding', async () => {
   const shape: StructureShape = {
     type: 'structure',
     members: {
@@ -54,7 +54,7 @@ test('values survive encoding and decoding', () => {
     },
     { requiredKeys: [] },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(value, (original) => {
       const { M: map, ...rest } = decode(JSON.parse(encode(original)));
       const { M: originalMap, ...originalRest } = original;

@@ -63,11 +63,11 @@ test('unexpected or repeated child elements are malformed', () => {
   assert.throws(() => read('<a>text<b/></a>').only('b'), malformed);
 });
 
-test('values survive writing and parsing', () => {
+test('values survive writing and parsing', async () => {
   const text = fc
     .string({ unit: 'binary' })
     .filter((each) => !/[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u.test(each));
-  fc.assert(
+  await fc.assert(
     fc.property(text, (Key) =>
       assert.equal(parseXml(Buffer.from(writeXml('a', { Key })), 'a').one('Key')?.text, Key),
     ),

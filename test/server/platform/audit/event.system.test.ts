@@ -25,8 +25,8 @@ const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 const bodyJson = (body: Uint8Array) => text(body.subarray(16));
 
 describe('canonical JSON', () => {
-  it('equals JSON.stringify with the keys of every object sorted', () => {
-    fc.assert(
+  it('equals JSON.stringify with the keys of every object sorted', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         assert.equal(canonicalJson(value as Json), reference(value as Json));
       }),
@@ -92,7 +92,7 @@ for (const [version, file, count] of [
   });
 
 describe('encoding an event', () => {
-  it('writes canonical JSON that preserves any input', () => {
+  it('writes canonical JSON that preserves any input', async () => {
     const word = fc.stringMatching(/^[A-Za-z0-9._:/@-]{1,128}$/);
     const parameters = fc.option(
       fc.dictionary(fc.string({ unit: 'binary' }), fc.jsonValue(), { noNullPrototype: true }),
@@ -123,7 +123,7 @@ describe('encoding an event', () => {
       responseElements: parameters,
       additionalEventData: parameters,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(any, (changes) => {
         const given = facts(changes as Partial<ReturnType<typeof facts>>);
         const encoded = encode(given);

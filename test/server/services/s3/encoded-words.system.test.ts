@@ -34,12 +34,12 @@ test('a line break in metadata cannot split a response header', () => {
   assert.equal(encodeWords(decodeWords('=?utf-8?q?a=0D=0Ab:_c?=')), '=?UTF-8?Q?a=0D=0Ab:_c?=');
 });
 
-test('any string can be encoded in a response header', () => {
+test('any string can be encoded in a response header', async () => {
   const property = fc.property(fc.string({ unit: 'binary' }), (text) => {
     const reply = { status: 200, body: '', headers: ['x-amz-abort-rule-id', text] };
     const value = answerHeaders(reply, 'id', 0, false)[3] ?? '';
     validateHeaderValue('x-amz-abort-rule-id', value);
     if (/^[ -~]*$/.test(text)) assert.equal(value, text);
   });
-  fc.assert(property, { examples: [['日本'], ['a\r\nb'], ['\x7f']] });
+  await fc.assert(property, { examples: [['日本'], ['a\r\nb'], ['\x7f']] });
 });
