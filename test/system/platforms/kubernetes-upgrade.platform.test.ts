@@ -7,10 +7,10 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { CreateBucketCommand, PutBucketEncryptionCommand } from '@aws-sdk/client-s3';
 import { parse, stringify } from 'yaml';
-import { shellBlocks } from '../../support/documents.ts';
+import { blockWith } from '../../support/documents.ts';
 import { earlierPackage } from '../../support/earlier-release.ts';
 import { createToken } from '../../support/tokens.ts';
 import {
@@ -35,8 +35,8 @@ import { eventually, startDaemon } from './containers/shell.ts';
 
 const POD_NETWORK = `${MACHINE_ADDRESS.replace(/\d+$/, '0')}/24`;
 const EARLIER = 'earlier/bin/lockholm';
-const blockWith = (text: string): string =>
-  shellBlocks('docs/operations/upgrading.md').find((block) => block.includes(text)) ?? assert.fail(text);
+const UPGRADE = blockWith('docs/operations/upgrading.md', 'helm upgrade');
+const ROLL_BACK = blockWith('docs/operations/upgrading.md', 'helm rollback');
 
 async function installEarlier(): Promise<void> {
   await run(`mkdir earlier; tar -xzf '${await earlierPackage()}' --strip-components 1 -C earlier`);
@@ -81,35 +81,57 @@ test('version 0.5.0 serves with a device on a tenant’s machine', async () => {
   await write(service);
 });
 
-test('an upgrade whose first pod does not start can be rolled back, and no write fails meanwhile', async () => {
-  const [upgrade] = blockWith('helm upgrade').split('\n');
-  await underWriter(async () => {
+const assertImages = async (...images: readonly string[]) =>
+  assert.equal(await podsField('spec.containers[0].image'), images.join(' '));
+
+/**
+ * Runs `event` under a writer that repeats a write if the SDK's own retries fail, and reports the delays.
+ * Afterwards, each pod must read all that was ever acknowledged.
+ */
+async function underPatientWriter(t: TestContext, event: () => Promise<unknown>): Promise<void> {
+  const durations: number[] = [];
+  let attempts = 0;
+  await underWriter(event, async (service) => {
+    const began = performance.now();
+    await eventually(() => {
+      attempts++;
+      return write(service);
+    });
+    durations.push(Math.round(performance.now() - began));
+  });
+  const failures = attempts - durations.length;
+  t.diagnostic(`${durations.length} writes, ${failures} failures, the slowest ${Math.max(...durations)} ms`);
+  await assertEachPodReadsAll();
+}
+
+/** Creates a key in the device, and checks the audit log and the cluster's status. */
+async function checkCluster(name: string): Promise<void> {
+  await run(`${EARLIER} key create ${name} --key-store safe --profile shop
+    ${EARLIER} audit verify --profile shop
+    kubectl exec lockholm-0 -- lockholm status`);
+}
+
+test('an upgrade whose first pod does not start can be rolled back, and loses nothing', async (t) => {
+  const [upgrade] = UPGRADE.split('\n');
+  await underPatientWriter(t, async () => {
     await run(`${upgrade} --set settings.init=/missing.yaml`);
     await eventually(() => run('kubectl logs lockholm-1 | grep /missing.yaml'));
-    assert.equal(await podsField('spec.containers[0].image'), `${EARLIER_IMAGE} ${PUSHED_IMAGE}`);
-    await run(blockWith('helm rollback'));
+    await assertImages(EARLIER_IMAGE, PUSHED_IMAGE);
+    await run(ROLL_BACK);
   });
-  assert.equal(await podsField('spec.containers[0].image'), `${EARLIER_IMAGE} ${EARLIER_IMAGE}`);
-  await assertEachPodReadsAll();
+  await assertImages(EARLIER_IMAGE, EARLIER_IMAGE);
 });
 
 test('the upgrade loses no write that was acknowledged', async (t) => {
-  let longestMs = 0;
-  await underWriter(
-    () => run(blockWith('helm upgrade')),
-    async (service) => {
-      const began = performance.now();
-      await eventually(() => write(service));
-      longestMs = Math.max(longestMs, performance.now() - began);
-    },
-  );
-  t.diagnostic(`the slowest write took ${Math.round(longestMs)} ms, with its repetitions`);
-  assert.equal(await podsField('spec.containers[0].image'), `${PUSHED_IMAGE} ${PUSHED_IMAGE}`);
-  await assertEachPodReadsAll();
+  await underPatientWriter(t, () => run(UPGRADE));
+  await assertImages(PUSHED_IMAGE, PUSHED_IMAGE);
 });
 
-test('afterwards the device takes a new key, the log verifies, and no problem is critical', async () => {
-  await run(`${EARLIER} key create later --key-store safe --profile shop
-    ${EARLIER} audit verify --profile shop
-    kubectl exec lockholm-0 -- lockholm status`);
+test('afterwards the device takes a new key, the log verifies, and no problem is critical', () =>
+  checkCluster('upgraded'));
+
+test('a rollback keeps all that the new version has acknowledged', async (t) => {
+  await underPatientWriter(t, () => run(ROLL_BACK));
+  await assertImages(EARLIER_IMAGE, EARLIER_IMAGE);
+  await checkCluster('reverted');
 });

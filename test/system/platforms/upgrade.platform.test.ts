@@ -1,17 +1,18 @@
 /**
  * Runs docs/operations/upgrading.md under systemd, from the real package of 0.5.0. The server has a key host,
- * and a key store in a device. A second key store is on the tenant's machine. The setup uses former names of
- * settings and commands, which 0.5.0 accepts. The tests run in their order.
+ * and a key store in a hardware HSM. A second key store is on the tenant's HSM host. Version 0.5.0 sets up
+ * all three machines, so they keep its service units and configuration files. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, type TestContext, test } from 'node:test';
-import { shellBlocks } from '../../support/documents.ts';
+import { lockholmVersion } from '../../../src/base/files/version.ts';
+import { blockWith } from '../../support/documents.ts';
 import { earlierPackage } from '../../support/earlier-release.ts';
 import { createNetwork, type Machine, requireMachines } from '../../support/machines.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { findModule } from '../../support/tokens.ts';
-import { logIn, startHost } from './hosts.ts';
+import { logIn } from './hosts.ts';
 
 await requireMachines();
 await requirePrograms('softhsm2-util');
@@ -24,14 +25,35 @@ const [server, keyHost, tenant] = await Promise.all([
   network.startMachine('shop'),
 ]);
 
-const blockWith = (text: string): string =>
-  shellBlocks('docs/operations/upgrading.md').find((block) => block.includes(text)) ?? assert.fail(text);
-const unpack = (machine: Machine) => machine.attempt(`cd /srv/release\n${blockWith('tar -xzf')}`);
-const swap = (machine: Machine) => machine.run(blockWith('> /opt/lockholm/stopped-at'));
+const tenantSession = await logIn(tenant, 'root');
+
+const GUIDE = 'docs/operations/upgrading.md';
+const UNPACK = `cd /srv/release\n${blockWith(GUIDE, 'tar -xzf')}`;
+const SWAP = blockWith(GUIDE, '> /opt/lockholm/stopped-at');
+const CHECK_WITH_EARLIER = blockWith(GUIDE, '/opt/lockholm-0.5.0/bin/lockholm');
+const ROLL_BACK = blockWith(GUIDE, 'mv -T /opt/lockholm-0.5.0 /opt/lockholm');
+
+/** Runs commands of the guide on the tenant's host, with the changes that the guide names for that host. */
+const runOnTenantHost = (script: string) =>
+  tenant.run(
+    script
+      .replaceAll('systemctl', 'systemctl --user')
+      .replaceAll('/etc/lockholm.yaml', '~/lockholm-hsms/lockholm.yaml'),
+    tenantSession,
+  );
+
+async function assertVersion(machine: Machine, version: string): Promise<void> {
+  assert.equal(/^lockholm (\S+),/.exec(await machine.run('lockholm --version'))?.[1], version);
+}
 
 /** The device's owner works on the server, because its HSMs can be reached only from there. */
 const asOwner = { env: { AWS_SHARED_CREDENTIALS_FILE: '/media/safe/lockholm/credentials' } };
-const unlockDevice = () => server.waitFor('lockholm key-store restore safe', asOwner);
+/** Version 0.5.0 unlocks a key store with `restore`. */
+type UnlockCommand = 'restore' | 'unlock';
+const unlockDevice = (command: UnlockCommand) =>
+  server.waitFor(`lockholm key-store ${command} safe`, asOwner);
+const unlockTenant = (command: UnlockCommand) =>
+  tenant.waitFor(`lockholm key-store ${command} vault --profile shop`);
 
 /** Defines `s3` and `kms`, which do not repeat a call. The AWS CLI starts too slowly to measure a pause. */
 const CLIENT = `
@@ -124,20 +146,18 @@ test('version 0.5.0 serves with a key host, a device and a tenant’s machine', 
     await machine.run('cd /usr/local/bin; cat > timedatectl; chmod +x timedatectl', { input: TIMEDATECTL });
   }
   await keyHost.mount(network.createDisk(64), '/media/safe');
-  await keyHost.run(
-    `lockholm init --as-key-host --key-host-allow ${server.address} --recovery-folder /media/safe/key-host`,
+  const output = await keyHost.run(
+    `lockholm init --as key-host --server ${server.address} --address vault.example.com --recovery-folder /media/safe/key-host`,
   );
+  const [code] = /\bkey-host@[\w.:-]+\/\w+/.exec(output) ?? assert.fail(output);
   for (const path of ['/var/lib/lockholm', '/mnt/backups']) await server.mount(network.createDisk(), path);
   for (const path of ['/mnt/seal', '/media/safe']) await server.mount(network.createDisk(64), path);
-  await server.run('umask 077; cat > /mnt/seal/key-host-key', {
-    input: await keyHost.run('cat /var/lib/lockholm-seal/key-host-key'),
-  });
   await setUpDevice();
   await server.run(`
-    lockholm init --public-url https://keys.example.com:4566 --backup /mnt/backups/lockholm \\
-      --key-host vault.example.com:4571 --key-host-key /mnt/seal/key-host-key --recovery-folder /media/safe/lockholm \\
+    echo ${code} | lockholm init --public-url https://keys.example.com:4566 --backup /mnt/backups/lockholm \\
+      --machine - --key-file /mnt/seal/key-host-key --recovery-folder /media/safe/lockholm \\
       --law DE --provider nobody --self-hosted yes --hsm-allow-list 10.0.0.0/8 \\
-      --devices /etc/lockholm/devices.yaml --journal-retention-days 400
+      --devices /etc/lockholm/devices.yaml
     chown -R lockholm: /var/lib/softhsm
     systemctl enable --now lockholm lockholm-check.timer`);
   await server.run(
@@ -149,7 +169,7 @@ test('version 0.5.0 serves with a key host, a device and a tenant’s machine', 
   const profile = `${await server.run('grep -v ^ca_bundle /media/safe/lockholm/credentials')}ca_bundle = /srv/ca.pem\n`;
   await tenant.run('cat > /srv/ca.pem', { input: await server.run('cat /media/safe/lockholm/ca.pem') });
   await tenant.run('mkdir .aws; cat > .aws/credentials', { input: profile.replace('[default]', '[shop]') });
-  await startHost(tenant, 'lockholm hsm host --profile shop --data hsms --provider nobody');
+  await tenant.run('lockholm init --as tenant-hsm-host --profile shop --provider nobody', tenantSession);
   await tenant.run('touch written; cat > writer', { input: WRITER });
   await tenant.run(`${CLIENT}
     lockholm key-store create vault --profile shop
@@ -160,88 +180,121 @@ test('version 0.5.0 serves with a key host, a device and a tenant’s machine', 
 });
 
 test('after a first start that fails, 0.5.0 serves again with its HSMs, and nothing is lost', async (t) => {
-  assert.equal((await unpack(server)).code, 0);
+  await server.run(UNPACK);
   await underWriters(t, async () => {
     await server.run('mv /opt/lockholm-new/dist/main.js .');
-    await server.run(`${blockWith('> /opt/lockholm/stopped-at').trim()} --no-block`);
+    await server.run(`${SWAP} --no-block`);
     await server.waitFor('journalctl --unit lockholm | grep MODULE_NOT_FOUND');
-    await server.run(blockWith('mv -T /opt/lockholm-0.5.0 /opt/lockholm'));
+    await server.run(`${CHECK_WITH_EARLIER}\n${ROLL_BACK}`);
     await server.run('mv main.js /opt/lockholm-new/dist');
-    await unlockDevice();
+    await unlockDevice('restore');
   });
-  assert.match(await server.run('lockholm --version'), /0\.5\.0/);
+  await assertVersion(server, '0.5.0');
 });
 
-test('the server’s upgrade loses nothing, while its key host and the tenant’s machine run 0.5.0', async (t) => {
+test('the server’s upgrade loses nothing, while its key host and the tenant’s host run 0.5.0', async (t) => {
   await underWriters(t, async () => {
-    await swap(server);
-    await unlockDevice();
+    await server.run(SWAP);
+    await unlockDevice('unlock');
   });
+  await assertVersion(server, lockholmVersion());
   await server.run('cmp /etc/lockholm.yaml /etc/lockholm.yaml-0.5.0; systemctl start lockholm-check');
 });
 
-test('both key stores take new keys, and the tenant’s earlier command verifies the log', async () => {
-  await server.run('lockholm key create later-device --key-store safe', asOwner);
-  await tenant.run(`
-    lockholm key create later-tenant --key-store vault --profile shop
+/** Creates a key in each custom key store, stores an object under it, and verifies the audit log. */
+async function useKeyStores(suffix: string): Promise<void> {
+  await server.run(`lockholm key create device-${suffix} --key-store safe`, asOwner);
+  await tenant.run(`${CLIENT}
+    lockholm key create tenant-${suffix} --key-store vault --profile shop
+    for key in device-${suffix} tenant-${suffix}; do
+      name=\${key/-/_}-$(date +%s%3N)
+      s3 $url/papers/$name --request PUT --data $name --header x-amz-server-side-encryption:aws:kms \\
+        --header x-amz-server-side-encryption-aws-kms-key-id:alias/$key
+      echo $name >> written
+    done
     lockholm audit verify --profile shop`);
-});
+}
 
-test('the key host’s upgrade loses nothing, and after a drill its record knows the keys', async (t) => {
-  assert.equal((await unpack(keyHost)).code, 0);
-  await underWriters(t, () => swap(keyHost));
-  await server.run('lockholm backup drill');
-  const record = await keyHost.run('lockholm machine cut-off --dry-run --since 1h --json');
+test('both key stores take new keys, and the tenant’s command of 0.5.0 verifies the audit log', () =>
+  useKeyStores('mixed'));
+
+test('the key host’s upgrade loses nothing, and its record of key usage has all keys', async (t) => {
+  await keyHost.run(UNPACK);
+  await underWriters(t, () => keyHost.run(SWAP));
+  await assertVersion(keyHost, lockholmVersion());
+  const record = await keyHost.run('lockholm machine cut-off --dry-run --since 1d --json');
   const keys = Number(await tenant.run('grep -c ^new- written'));
   assert.ok(new Set(record.match(/:key\/[\w-]+/g)).size > keys, record);
 });
 
-test('the tenant’s upgrade makes its machine a service, and loses nothing', async (t) => {
-  const session = await logIn(tenant, 'root');
+test('the upgrade of the tenant’s HSM host loses nothing', async (t) => {
+  await runOnTenantHost(UNPACK);
   await underWriters(t, async () => {
-    await tenant.run('systemctl stop host; rm -r /opt/lockholm /usr/local/bin/lockholm');
-    await tenant.install();
-    await tenant.run(
-      `lockholm init --as tenant-hsm-host --profile shop --data hsms
-      lockholm key-store restore vault --profile shop`,
-      session,
-    );
+    await runOnTenantHost(SWAP);
+    await unlockTenant('unlock');
   });
+  await assertVersion(tenant, lockholmVersion());
+  await useKeyStores('upgraded');
 });
 
 test('doctor finds no problem on any machine, also after the settings are rewritten', async () => {
   await server.run(`
     lockholm admin set audit-retention-days=500
     lockholm custody declare --pulled-copy Ann
-    systemctl restart lockholm`);
-  await unlockDevice();
+    lockholm backup drill`);
   await followDoctor('recovery');
-  for (const machine of [server, keyHost]) await machine.run(blockWith('MemorySwapMax'));
+  const disableSwap = blockWith(GUIDE, 'MemorySwapMax');
+  for (const machine of [server, keyHost]) await machine.run(disableSwap);
+  await runOnTenantHost(disableSwap);
   assert.deepEqual(await notesOf(server), ['custodians']);
   assert.deepEqual(await notesOf(keyHost), []);
-  assert.deepEqual(await notesOf(tenant, await logIn(tenant, 'root')), []);
+  assert.deepEqual(await notesOf(tenant, tenantSession), []);
 });
 
-test('version 0.5.0 restores all that it had acknowledged', async () => {
-  await server.run(blockWith('backup restore'));
-  const [promote = '', resume = ''] = blockWith('backup promote').split('\n');
-  // It asks to be repeated if the first backup is slow.
+test('the check before a rollback refuses a configuration that only the new version accepts', async () => {
+  await server.run('cp -p /etc/lockholm.yaml accepted.yaml; lockholm custody declare --self-hosted no');
+  const { code, stderr } = await server.attempt(CHECK_WITH_EARLIER);
+  assert.equal(code, 2, stderr);
+  assert.match(stderr, /hosted/);
+  // The database keeps the fact in its history of declarations, which 0.5.0 reads after the rollback.
+  await server.run(`cp -p accepted.yaml /etc/lockholm.yaml\n${CHECK_WITH_EARLIER}`);
+});
+
+test('a rollback of the server keeps all that the new version has acknowledged', async (t) => {
+  await underWriters(t, async () => {
+    await server.run(ROLL_BACK);
+    await unlockDevice('restore');
+  });
+  await assertVersion(server, '0.5.0');
+  await useKeyStores('reverted');
+  await server.run('lockholm backup drill; lockholm custody report');
+  await notesOf(server);
+});
+
+test('a rollback of both hosts loses nothing', async (t) => {
+  await underWriters(t, async () => {
+    await keyHost.run(`${CHECK_WITH_EARLIER}\n${ROLL_BACK}`);
+    await runOnTenantHost(`${CHECK_WITH_EARLIER}\n${ROLL_BACK}`);
+    await unlockTenant('restore');
+  });
+  for (const machine of [keyHost, tenant]) await assertVersion(machine, '0.5.0');
+});
+
+test('after a second upgrade, 0.5.0 restores all that was acknowledged before that upgrade', async (t) => {
+  await underWriters(t, async () => {
+    await server.run(SWAP);
+    await unlockDevice('unlock');
+  });
+  await server.run(blockWith(GUIDE, 'backup restore'));
+  const [promote = '', resume = ''] = blockWith(GUIDE, 'backup promote').split('\n');
+  // The command asks to be repeated if the first backup is slow.
   await server.waitFor(promote);
   await server.run(`${resume} --yes`);
-  await unlockDevice();
-  await tenant.waitFor('lockholm key-store restore vault --profile shop');
+  await unlockDevice('restore');
+  await unlockTenant('restore');
   const stoppedAt = Date.parse((await server.run('cat /opt/lockholm/stopped-at')).trim());
   await tenant.run(`awk -F- '$2 < ${stoppedAt}' written > kept; mv kept written`);
   await assertReadable('written');
-});
-
-test('version 0.5.0 then works with the upgraded machines, which can go back too', async (t) => {
-  await underWriters(t, () =>
-    keyHost.run(`
-      systemctl stop lockholm
-      mv /opt/lockholm /opt/lockholm-new; mv /opt/lockholm-0.5.0 /opt/lockholm
-      systemctl start lockholm`),
-  );
   await server.run('lockholm backup drill');
   await followDoctor('recovery');
   for (const machine of [server, keyHost]) await notesOf(machine);
