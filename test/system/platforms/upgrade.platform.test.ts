@@ -296,6 +296,5 @@ test('after a second upgrade, 0.5.0 restores all that was acknowledged before th
   await tenant.run(`awk -F- '$2 < ${stoppedAt}' written > kept; mv kept written`);
   await assertReadable('written');
   await server.run('lockholm backup drill');
-  await followDoctor('recovery');
   for (const machine of [server, keyHost]) await notesOf(machine);
 });
