@@ -32,6 +32,7 @@ import {
   openFilesOf,
   type Sample,
   totalOf,
+  withoutChangeFeed,
 } from './resources.ts';
 import { Tenant } from './tenant.ts';
 
@@ -105,6 +106,7 @@ async function takeSample(): Promise<void> {
     memory: memoryOf(operator),
     openFiles: openFilesOf(operator),
     data: totalOf(data),
+    restOfData: totalOf(withoutChangeFeed(data)),
     backup,
     newHashes,
     restOfBackup: backup - snapshots * newHashes,
