@@ -2,6 +2,8 @@
 
 export interface Answer {
   readonly status: number;
+  /** The status line and the headers. */
+  readonly head: string;
   /** The server will close the connection. */
   readonly close: boolean;
   /** The length of the body in bytes, or 0 if it is chunked. */
@@ -60,6 +62,7 @@ export class AnswerReader {
     if (length === undefined) throw new Error('an answer without Content-Length');
     this.#answer = {
       status: Number(head.slice(statusAt, statusAt + 3)),
+      head,
       close: /\r\nconnection: *close/i.test(head),
       length: Number(length),
       body: nothing,

@@ -4,11 +4,12 @@ import { performance } from 'node:perf_hooks';
 import { connect as connectTls } from 'node:tls';
 import { type Answer, AnswerReader } from './answer.ts';
 
-/** A request on the wire: `first`, followed by `times` copies of `piece`. */
+/** A request on the wire: `first`, followed by `times` copies of `piece`, and then `last`. */
 export interface RequestBytes {
   readonly first: Buffer;
   readonly piece?: Buffer;
   readonly times?: number;
+  readonly last?: Buffer;
   /** The expected length of the response body. */
   readonly answerBytes?: number;
 }
@@ -80,7 +81,10 @@ export class Connection {
     if (socket !== this.#socket) return;
     while (this.#unsent > 0) {
       this.#unsent -= 1;
-      if (!socket.write(piece)) {
+      const canContinue = socket.write(piece);
+      if (this.#unsent === 0) {
+        if (this.#sent.last !== undefined) socket.write(this.#sent.last);
+      } else if (!canContinue) {
         socket.once('drain', () => this.#sendPieces(socket, piece));
         return;
       }

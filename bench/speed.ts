@@ -1,162 +1,138 @@
 /**
- * Prints the README's tables: Lockholm's CPU time for a call, as a multiple of each peer's, with its range
- * over several runs. Usage: npm run bench -- speed [--runs N] [--seconds N] [--warm-up N]
+ * Measures throughput, latency and CPU time of a server from `lockholm init`, and of other servers, on Linux.
+ * It prints the tables of the README and of docs/internals/measurements.md, saves the results as JSON, and
+ * draws the README's chart in an SVG file beside them.
  *
- * Each run starts its own servers, because two processes of one program differ more than two turns of one
- * process. The tables are printed after every run, so an interrupted benchmark still has a result.
+ * Usage: npm run bench -- speed [--results FILE.json] [--runs N] [--seconds N] [--warm-up N] [--redraw]
+ *
+ * `--redraw` reads the results instead of measuring. Each run starts its own servers, because two processes
+ * of one program differ more than two measurements of one process. The results are saved after every run.
  */
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { assertDefined } from '../src/base/ids.ts';
-import type { Group, Subject } from './groups/group.ts';
-import { kms } from './groups/kms.ts';
-import { s3 } from './groups/s3.ts';
-import { s3Tls } from './groups/s3-tls.ts';
-import type { OperationName, SizeName } from './harness/options.ts';
-import { logProgress, Workbench } from './harness/workbench.ts';
-import { WARM_UP_SECONDS } from './rounds.ts';
+import { skipWithout } from '../test/support/programs.ts';
+import { runToEnd } from './harness/child.ts';
+import { cpuSeconds } from './harness/cpu.ts';
+import { benchPath } from './harness/paths.ts';
+import { currentMachine, quantile } from './harness/results.ts';
+import { logProgress } from './harness/workbench.ts';
+import { renderChart } from './speed/chart.ts';
+import { isLockholm, type Results, type Sample } from './speed/results.ts';
+import { PART_MIB, type PreparedLoad } from './speed/s3-client.ts';
+import { type MeasuredServer, startServers } from './speed/servers.ts';
+import { renderTables } from './speed/tables.ts';
 
 const { values: options } = parseArgs({
   options: {
+    results: { type: 'string', default: benchPath('results', 'speed.json') },
     runs: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '1.5' },
-    'warm-up': { type: 'string', default: String(WARM_UP_SECONDS) },
+    seconds: { type: 'string', default: '2' },
+    'warm-up': { type: 'string', default: '4' },
+    redraw: { type: 'boolean', default: false },
   },
 });
-const KIB = 2 ** 10;
-const MIB = 2 ** 20;
+const runs = Number(options.runs);
+const seconds = Number(options.seconds);
+const jitSeconds = Number(options['warm-up']);
+assert.ok(
+  runs >= 1 && seconds > 0 && jitSeconds > 0,
+  '--runs, --seconds and --warm-up take positive numbers.',
+);
+assert.ok(options.results.endsWith('.json'), '--results takes a file name that ends in .json.');
 
-interface Call {
+/** The warm-up of a server that has nothing to compile. */
+const SHORT_WARM_UP_SECONDS = 0.3;
+
+interface Workload {
   readonly title: string;
-  readonly operation: OperationName;
-  readonly connections: number;
-  readonly payloadBytes?: number;
+  readonly mibPerRequest?: number;
+  /** Lockholm first runs this workload for `--warm-up` seconds, so that V8 optimizes its code. */
+  readonly needsJit?: true;
+  /** Returns undefined if the server lacks the API. */
+  prepare(server: MeasuredServer, seconds: number): Promise<PreparedLoad> | PreparedLoad | undefined;
 }
 
-/** The rows that one group measures. */
-interface Section {
-  /** The heading of the first column. Sections with the same heading form one table. */
-  readonly table: string;
-  readonly group: Group;
-  readonly sizes: readonly SizeName[];
-  readonly ours: string;
-  /** The names of contenders, by the headings of their columns. */
-  readonly peers: Readonly<Record<string, string>>;
-  readonly calls: readonly Call[];
-}
-
-const transfers = (what: string, payloadBytes: number, connections: number): readonly Call[] => [
-  { title: `upload ${what}`, operation: 'PutObject', connections, payloadBytes },
-  { title: `download ${what}`, operation: 'GetObject', connections, payloadBytes },
-];
-
-const sections: readonly Section[] = [
+/** Each download must follow its upload. */
+const workloads: readonly Workload[] = [
+  { title: 'Encrypt, 64 in flight', needsJit: true, prepare: ({ encrypt }, time) => encrypt?.(64, time) },
+  { title: 'Encrypt, one at a time', prepare: ({ encrypt }, time) => encrypt?.(1, time) },
+  { title: 'Upload 4 KiB objects', needsJit: true, prepare: ({ s3 }, time) => s3?.uploadSmall(time) },
+  { title: 'Download 4 KiB objects', needsJit: true, prepare: ({ s3 }, time) => s3?.downloadSmall(time) },
+  { title: 'Upload large files', mibPerRequest: PART_MIB, prepare: ({ s3 }, time) => s3?.uploadLarge(time) },
   {
-    table: 'Encrypt',
-    group: kms,
-    sizes: [],
-    ours: 'lockholm',
-    peers: { Vault: 'vault-transit', 'local-kms': 'local-kms' },
-    calls: [
-      { title: '64 at once', operation: 'Encrypt', connections: 64 },
-      { title: 'one at a time', operation: 'Encrypt', connections: 1 },
-    ],
-  },
-  {
-    table: 'objects',
-    group: s3,
-    sizes: ['medium'],
-    ours: 'sse-s3',
-    peers: { MinIO: 'minio-sse-s3', SeaweedFS: 'seaweedfs-sse-s3' },
-    calls: transfers('1 MiB', MIB, 16),
-  },
-  {
-    table: 'objects',
-    group: s3Tls,
-    sizes: ['small', 'medium'],
-    ours: 'sse-s3-tls',
-    peers: { MinIO: 'minio-sse-s3-tls', SeaweedFS: 'seaweedfs-sse-s3-tls' },
-    calls: [...transfers('4 KiB, TLS', 4 * KIB, 16), ...transfers('8 MiB, TLS', 8 * MIB, 4)],
+    title: 'Download large files',
+    mibPerRequest: PART_MIB,
+    prepare: ({ s3 }, time) => s3?.downloadLarge(time),
   },
 ];
 
-/** One ratio of one run. */
-interface Result {
-  readonly call: Call;
-  readonly peer: string;
-  readonly ratio: number;
+const round = (value: number): number => Number(value.toFixed(3));
+
+async function measure(workload: Workload, server: MeasuredServer): Promise<Sample | undefined> {
+  const warmUpSeconds = workload.needsJit && isLockholm(server.name) ? jitSeconds : SHORT_WARM_UP_SECONDS;
+  await (await workload.prepare(server, warmUpSeconds))?.();
+  const load = await workload.prepare(server, seconds);
+  if (load === undefined) return undefined;
+  // Neither the backup of the warm-up nor another server's dirty pages may slow the measurement down.
+  await server.waitForBackup?.();
+  await runToEnd('sync', []);
+
+  const cpu = () => assertDefined(cpuSeconds(server.pid), 'the CPU time');
+  const cpuBefore = cpu();
+  const began = performance.now();
+  const latencies = await load();
+  const answered = performance.now();
+  await server.waitForBackup?.();
+  return {
+    workload: workload.title,
+    server: server.name,
+    requests: latencies.length,
+    ...(workload.mibPerRequest && { mib: latencies.length * workload.mibPerRequest }),
+    seconds: round((answered - began) / 1000),
+    backupSeconds: round((performance.now() - answered) / 1000),
+    cpuSeconds: round(cpu() - cpuBefore),
+    p50Ms: round(quantile(latencies, 0.5)),
+    p99Ms: round(quantile(latencies, 0.99)),
+  };
 }
 
-/** Returns the calls per CPU-second. Rejects if any call fails. */
-async function measureRate(subject: Subject): Promise<number> {
-  const { errors, firstError, requestsPerCpuSecond } = await subject.turn(Number(options.seconds));
-  if (errors > 0) throw new Error(`${subject.name} failed: ${firstError}`);
-  const rate = assertDefined(requestsPerCpuSecond, 'the CPU time');
-  logProgress(`  ${subject.name}: ${rate.toFixed(1)} calls per CPU-second`);
-  return rate;
-}
-
-async function measureSection({ group, sizes, ours, peers, calls }: Section): Promise<Result[]> {
-  const bench = new Workbench({
-    seconds: Number(options.seconds),
-    rounds: 1,
-    connections: [...new Set(calls.map(({ connections }) => connections))],
-    operations: calls.map(({ operation }) => operation),
-    sizes,
-    only: [ours, ...Object.values(peers)],
-    against: undefined,
-    json: false,
-  });
-  const results: Result[] = [];
-  try {
-    const trials = await group.prepare(bench);
-    const warm = new Set<string>();
-    for (const call of calls) {
-      logProgress(call.title);
-      const { operation, connections, payloadBytes } = call;
-      const trial = trials.find(
-        (each) =>
-          each.operation === operation &&
-          each.connections === connections &&
-          each.payloadBytes === payloadBytes,
-      );
-      const subjectOf = (name: string): Subject => {
-        const subject = trial?.subjects.find((each) => each.name === name);
-        if (subject === undefined) throw new Error(`${name} did not start: ${bench.skipped[name]}`);
-        return subject;
-      };
-      // The peers are compiled ahead of time, so the half second that begins each turn is their warm-up.
-      const work = `${operation} ${payloadBytes}`;
-      if (!warm.has(work)) await subjectOf(ours).turn(Number(options['warm-up']));
-      warm.add(work);
-      const own = await measureRate(subjectOf(ours));
-      for (const [peer, name] of Object.entries(peers))
-        results.push({ call, peer, ratio: (await measureRate(subjectOf(name))) / own });
+async function measureRun(interrupt: AbortSignal): Promise<Sample[]> {
+  await using closing = new AsyncDisposableStack();
+  // The system's temporary folder may be in memory, where syncs would cost nothing.
+  mkdirSync(benchPath('.cache'), { recursive: true });
+  process.env.TMPDIR = closing.use(mkdtempDisposableSync(benchPath('.cache', 'tmp-'))).path;
+  const servers = await startServers(closing);
+  const samples: Sample[] = [];
+  for (const workload of workloads)
+    for (const server of servers) {
+      interrupt.throwIfAborted();
+      const sample = await measure(workload, server);
+      if (sample === undefined) continue;
+      logProgress(`${sample.workload}: ${sample.server}, ${sample.requests} requests in ${sample.seconds} s`);
+      samples.push(sample);
     }
-    return results;
-  } finally {
-    await bench.close();
+  return samples;
+}
+
+if (!options.redraw) {
+  assert.ifError(skipWithout('vault', 'minio', 'weed', 'go') || undefined);
+  // An interrupt fails the run, so that the servers stop and their gigabytes of data are removed.
+  const interrupt = new AbortController();
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interrupt.abort());
+  mkdirSync(dirname(options.results), { recursive: true });
+  const samples: Sample[] = [];
+  for (let run = 1; run <= runs; run++) {
+    logProgress(`Run ${run} of ${runs}`);
+    samples.push(...(await measureRun(interrupt.signal)));
+    const results: Results = { machine: currentMachine(), runs: run, samples };
+    writeFileSync(options.results, `${JSON.stringify(results, undefined, 2)}\n`);
   }
 }
 
-function renderTable(heading: string, parts: readonly Section[], results: readonly Result[]): string {
-  const peers = Object.keys(parts[0]?.peers ?? {});
-  const line = (...cells: readonly string[]) => `| ${cells.join(' | ')} |`;
-  const range = (call: Call, peer: string) => {
-    const ratios = results
-      .filter((each) => each.call === call && each.peer === peer)
-      .map(({ ratio }) => ratio);
-    return `${Math.min(...ratios).toFixed(2)}–${Math.max(...ratios).toFixed(2)}`;
-  };
-  const rows = parts
-    .flatMap(({ calls }) => calls)
-    .map((call) => line(call.title, ...peers.map((peer) => range(call, peer))));
-  return [line(heading, ...peers), `${'|---'.repeat(peers.length + 1)}|`, ...rows].join('\n');
-}
-
-const results: Result[] = [];
-for (let run = 1; run <= Number(options.runs); run += 1) {
-  for (const section of sections) results.push(...(await measureSection(section)));
-  const tables = [...Map.groupBy(sections, ({ table }) => table)];
-  const text = tables.map(([heading, parts]) => renderTable(heading, parts, results)).join('\n\n');
-  console.log(`After run ${run}:\n\n${text}\n`);
-}
+const results: Results = JSON.parse(readFileSync(options.results, 'utf8'));
+const chartFile = options.results.replace(/json$/, 'svg');
+writeFileSync(chartFile, renderChart(results));
+console.log(`${renderTables(results)}\n\nResults: ${options.results}\nChart: ${chartFile}`);

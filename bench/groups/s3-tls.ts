@@ -24,12 +24,11 @@ const sizes: readonly Size[] = [
 
 const yardstick = withTls(plainFiles, ({ cert, key }) => ({ env: { TLS_CERT: cert, TLS_KEY: key } }));
 const ours = withTls(lockholm, ({ cert, key }) => ({ args: [`--tls-cert=${cert}`, `--tls-key=${key}`] }));
-const peers = [
-  withTls(minioWithSseS3, ({ folder }) => ({ args: ['--certs-dir', folder] })),
-  withTls(seaweedFsWithSseS3, ({ cert, key }) => ({
-    args: [`-s3.cert.file=${cert}`, `-s3.key.file=${key}`],
-  })),
-];
+export const minioWithTls = withTls(minioWithSseS3, ({ folder }) => ({ args: ['--certs-dir', folder] }));
+export const seaweedFsWithTls = withTls(seaweedFsWithSseS3, ({ cert, key }) => ({
+  args: [`-s3.cert.file=${cert}`, `-s3.key.file=${key}`],
+}));
+const peers = [minioWithTls, seaweedFsWithTls];
 
 export const s3Tls: Group = {
   name: 's3-tls',

@@ -14,6 +14,7 @@ import { processesOf } from '../../test/support/processes.ts';
 import { sdkSettings, startProductionServer } from '../../test/support/production-server.ts';
 import { python } from '../../test/system/clients/environment.ts';
 import { peakMibOfProcess } from './cpu.ts';
+import type { Target } from './requests.ts';
 
 export const BUCKET = 'bench';
 
@@ -21,6 +22,7 @@ export interface Deployment {
   /** The supervisor, which is the ancestor of all the server's processes. */
   readonly pid: number;
   readonly s3: S3;
+  readonly target: Target;
   /** Runs `aws s3 cp` with default settings. */
   copy(from: string, to: string, signal: AbortSignal): Promise<void>;
   /** Resolves when the backup, if there is one, has all content. Rejects if the backup reports a problem. */
@@ -70,6 +72,7 @@ export async function deploy(
   return {
     pid: server.pid,
     s3,
+    target: { port: Number(new URL(endpoint).port), credentials: server.credentials, ca: server.ca },
     async copy(from, to, signal) {
       // The `aws` script of the tests would hand the command to their long-lived Python, if they are running.
       await promisify(execFile)(python, ['-m', 'awscli', 's3', 'cp', '--no-progress', from, to], {

@@ -75,22 +75,25 @@ export const sign = async (
   return headers;
 };
 
+/** Signs and serializes the request line and the headers. `framing` is added after signing. */
+export const wireHead = async (
+  target: Target,
+  message: Message,
+  framing: Message['headers'],
+): Promise<Buffer> => {
+  const fields = { ...(await sign(target, message)), 'user-agent': 'lockholm-bench', ...framing };
+  const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`);
+  return Buffer.from(`${message.method} ${message.path} HTTP/1.1\r\n${lines.join('')}\r\n`);
+};
+
 /**
  * Signs and serializes a request. Its Content-Length includes `bodyBytes` more bytes, which the caller must
  * send.
  */
 export const wireRequest = async (target: Target, message: Message, bodyBytes = 0): Promise<Buffer> => {
-  const { method, path, body = '' } = message;
-  const fields = {
-    ...(await sign(target, message)),
-    'user-agent': 'lockholm-bench',
-    'content-length': Buffer.byteLength(body) + bodyBytes,
-  };
-  const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`);
-  return Buffer.concat([
-    Buffer.from(`${method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n`),
-    Buffer.from(body),
-  ]);
+  const body = Buffer.from(message.body ?? '');
+  const head = await wireHead(target, message, { 'content-length': String(body.length + bodyBytes) });
+  return Buffer.concat([head, body]);
 };
 
 /** Returns a signed KMS call as HTTP/1.1 bytes. */
@@ -126,7 +129,7 @@ const drained = (request: ReturnType<typeof httpRequest>) =>
     request.once('drain', resolve);
   });
 
-const textOf = async (answer: IncomingMessage): Promise<string> => (await answer.toArray()).join('');
+export const textOf = async (answer: IncomingMessage): Promise<string> => (await answer.toArray()).join('');
 
 /** Makes an unmeasured KMS call and returns its parsed output. */
 export const call = async (target: Target, operation: string, input: Input): Promise<Input> => {

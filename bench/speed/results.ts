@@ -1,0 +1,91 @@
+/** The saved results of the speed benchmark, and the figures that are derived from them. */
+import { median, type Report } from '../harness/results.ts';
+
+export const PRODUCTION = 'Lockholm';
+export const WITHOUT_BACKUP = 'Lockholm, no backup';
+
+export const isLockholm = (server: string): boolean => server === PRODUCTION || server === WITHOUT_BACKUP;
+
+/** One workload on one server in one run. */
+export interface Sample {
+  readonly workload: string;
+  readonly server: string;
+  readonly requests: number;
+  /** The data that the requests transferred, if the workload is measured in MiB instead of requests. */
+  readonly mib?: number;
+  /** The time until the last response. */
+  readonly seconds: number;
+  /** The time from the last response until the backup had everything. */
+  readonly backupSeconds: number;
+  /** The CPU time of all the server's processes in both periods. */
+  readonly cpuSeconds: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+}
+
+export interface Results {
+  readonly machine: Report['machine'];
+  readonly runs: number;
+  readonly samples: readonly Sample[];
+}
+
+export interface Metric {
+  readonly title: string;
+  readonly isHigherBetter: boolean;
+  unitOf(sample: Sample): string;
+  measure(sample: Sample): number;
+}
+
+const amountOf = ({ mib, requests }: Sample): number => mib ?? requests;
+
+export const throughput: Metric = {
+  title: 'Throughput',
+  isHigherBetter: true,
+  unitOf: ({ mib }) => (mib === undefined ? 'requests/s' : 'MiB/s'),
+  measure: (sample) => amountOf(sample) / sample.seconds,
+};
+
+/** The rate that a server can sustain without its backup falling behind. */
+export const backedUpThroughput: Metric = {
+  ...throughput,
+  title: 'Throughput until backed up',
+  measure: (sample) => amountOf(sample) / (sample.seconds + sample.backupSeconds),
+};
+
+export const medianLatency: Metric = {
+  title: 'Median latency',
+  isHigherBetter: false,
+  unitOf: () => 'ms',
+  measure: ({ p50Ms }) => p50Ms,
+};
+
+export const p99Latency: Metric = { ...medianLatency, title: 'p99 latency', measure: ({ p99Ms }) => p99Ms };
+
+export const cpuTime: Metric = {
+  title: 'CPU time',
+  isHigherBetter: false,
+  unitOf: ({ mib }) => (mib === undefined ? 'µs per request' : 'ms per MiB'),
+  measure: ({ cpuSeconds, mib, requests }) =>
+    mib === undefined ? (1e6 * cpuSeconds) / requests : (1e3 * cpuSeconds) / mib,
+};
+
+/** The samples of one workload on one server, one for each run. */
+export type Series = readonly [Sample, ...Sample[]];
+
+/** Groups the samples by workload and then by server, in the order in which they were measured. */
+export const seriesByWorkload = ({ samples }: Results): [workload: string, series: Series[]][] =>
+  [...Map.groupBy(samples, ({ workload }) => workload)].map(([workload, own]) => [
+    workload,
+    [...Map.groupBy(own, ({ server }) => server).values()].flatMap(([first, ...rest]): Series[] =>
+      first === undefined ? [] : [[first, ...rest]],
+    ),
+  ]);
+
+export const medianOf = (metric: Metric, series: Series): number => median(series.map(metric.measure));
+
+/** Formats a figure with two significant digits, because runs differ in the second one. */
+export const formatFigure = (value: number): string =>
+  value.toLocaleString('en-US', { minimumSignificantDigits: 2, maximumSignificantDigits: 2 });
+
+export const describeMachine = ({ machine: { cpu, cores, system, node } }: Results): string =>
+  `${cpu}, ${cores} cores shared with the load generator, ${system}, Node.js ${node}`;

@@ -1,0 +1,161 @@
+/**
+ * Sends the S3 requests that `aws s3 cp` 1.46 sends over TLS with default settings. The AWS CLI itself is too
+ * slow to load a server fully. This client omits `Expect: 100-continue`, and does not verify downloads.
+ *
+ * An upload has an unsigned `aws-chunked` body with a CRC32 trailer. A large file is uploaded in parts and
+ * downloaded in ranges. Every upload gets a new key, so that a backup has to copy every object.
+ */
+import { randomBytes, randomUUID } from 'node:crypto';
+import { crc32 } from 'node:zlib';
+import { assertDefined } from '../../src/base/ids.ts';
+import { MIB } from '../../src/base/lru-cache.ts';
+import { BUCKET } from '../harness/deployment.ts';
+import { type Message, send, type Target, textOf, wireHead } from '../harness/requests.ts';
+import { cycle, during, type Request, sendAll } from './send.ts';
+
+/** The defaults of `max_concurrent_requests` and `multipart_chunksize` in the AWS CLI. */
+const IN_FLIGHT = 10;
+export const PART_MIB = 8;
+
+const PARTS_PER_FILE = 16;
+const SMALL_BYTES = 4096;
+/** Small uploads are signed beforehand, this many for each second. A faster server finishes early. */
+const SIGNED_PER_SECOND = 4000;
+const SMALL_OBJECTS_TO_READ = 1000;
+
+/** A load whose preparation is done. It resolves with the latency of each request in milliseconds. */
+export type PreparedLoad = () => Promise<number[]>;
+
+const chunked = (data: Buffer): Buffer =>
+  Buffer.concat([Buffer.from(`${data.length.toString(16)}\r\n`), data, Buffer.from('\r\n')]);
+
+/** Encodes `times` copies of a random chunk, first as `aws-chunked` and then as HTTP chunks. */
+function createBody(chunkBytes: number, times: number) {
+  const data = randomBytes(chunkBytes);
+  const crc = Buffer.alloc(4);
+  crc.writeUInt32BE(crc32(Buffer.concat(Array(times).fill(data))));
+  const checksum = crc.toString('base64');
+  const trailer = Buffer.from(`0\r\nx-amz-checksum-crc32:${checksum}\r\n\r\n`);
+  const last = Buffer.concat([chunked(trailer), chunked(Buffer.alloc(0))]);
+  return { bytes: chunkBytes * times, checksum, wire: { piece: chunked(chunked(data)), times, last } };
+}
+
+const smallBody = createBody(SMALL_BYTES, 1);
+const partBody = createBody(MIB, PART_MIB);
+
+const newPath = (): string => `/${BUCKET}/${randomUUID()}`;
+
+const message = (method: string, path: string, headers: Message['headers'] = {}): Message => ({
+  service: 's3',
+  method,
+  path,
+  headers,
+});
+
+/** Each download load reads the objects that the corresponding upload loads have written. */
+export class S3Client {
+  readonly #target: Target;
+  readonly #encryption: Message['headers'];
+  readonly #smallObjects: string[] = [];
+  readonly #largeObjects: string[] = [];
+
+  /** `encryption` has the headers that request encryption, if the bucket does not encrypt by default. */
+  constructor(target: Target, encryption: Message['headers'] = {}) {
+    this.#target = target;
+    this.#encryption = encryption;
+  }
+
+  async uploadSmall(seconds: number): Promise<PreparedLoad> {
+    const requests: Request[] = [];
+    while (requests.length < seconds * SIGNED_PER_SECOND) {
+      const path = newPath();
+      const { piece, last } = smallBody.wire;
+      const first = Buffer.concat([await this.#putHead(path, SMALL_BYTES, this.#encryption), piece, last]);
+      requests.push({ first, onAnswer: () => this.#smallObjects.push(path) });
+    }
+    return () => sendAll(this.#target, IN_FLIGHT, during(seconds, requests));
+  }
+
+  async downloadSmall(seconds: number): Promise<PreparedLoad> {
+    const paths = this.#smallObjects.slice(-SMALL_OBJECTS_TO_READ);
+    const requests = await Promise.all(paths.map((path) => this.#get(path, SMALL_BYTES)));
+    return () => sendAll(this.#target, IN_FLIGHT, during(seconds, cycle(requests)));
+  }
+
+  uploadLarge(seconds: number): PreparedLoad {
+    return async () => {
+      const latencies: number[] = [];
+      for (const _ of during(seconds, cycle([0]))) latencies.push(...(await this.#uploadFile(newPath())));
+      return latencies;
+    };
+  }
+
+  downloadLarge(seconds: number): PreparedLoad {
+    return async () => {
+      const latencies: number[] = [];
+      for (const path of during(seconds, cycle(this.#largeObjects)))
+        latencies.push(...(await this.#downloadFile(path)));
+      return latencies;
+    };
+  }
+
+  async #uploadFile(path: string): Promise<number[]> {
+    const headers = { ...this.#encryption, 'x-amz-checksum-algorithm': 'CRC32' };
+    const created = await textOf(await send(this.#target, message('POST', `${path}?uploads=`, headers)));
+    const upload = `${path}?uploadId=${assertDefined(/<UploadId>([^<]+)</.exec(created)?.[1], 'the upload ID')}`;
+    const parts: string[] = [];
+    const requests = await Promise.all(
+      Array.from({ length: PARTS_PER_FILE }, async (_, index): Promise<Request> => {
+        const number = index + 1;
+        return {
+          first: await this.#putHead(`${upload}&partNumber=${number}`, partBody.bytes),
+          ...partBody.wire,
+          onAnswer({ head }) {
+            parts[index] =
+              `<Part><PartNumber>${number}</PartNumber><ETag>${/\netag: (.*)/i.exec(head)?.[1]}</ETag>` +
+              `<ChecksumCRC32>${partBody.checksum}</ChecksumCRC32></Part>`;
+          },
+        };
+      }),
+    );
+    const latencies = await sendAll(this.#target, IN_FLIGHT, requests.values());
+    const body = `<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`;
+    const completed = await textOf(await send(this.#target, { ...message('POST', upload), body }));
+    if (completed.includes('<Error>')) throw new Error(`The upload failed: ${completed}`);
+    this.#largeObjects.push(path);
+    return latencies;
+  }
+
+  async #downloadFile(path: string): Promise<number[]> {
+    const { headers } = (await send(this.#target, message('HEAD', path))).resume();
+    assertDefined(headers['x-amz-server-side-encryption'], 'the encryption of the object');
+    const etag = assertDefined(headers.etag, 'the ETag');
+    const { bytes } = partBody;
+    const requests = await Promise.all(
+      Array.from({ length: PARTS_PER_FILE }, (_, index) =>
+        this.#get(path, bytes, {
+          range: `bytes=${index * bytes}-${(index + 1) * bytes - 1}`,
+          'if-match': etag,
+        }),
+      ),
+    );
+    return sendAll(this.#target, IN_FLIGHT, requests.values());
+  }
+
+  #putHead(path: string, bytes: number, headers: Message['headers'] = {}): Promise<Buffer> {
+    const put = message('PUT', path, {
+      ...headers,
+      'content-encoding': 'aws-chunked',
+      'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER',
+      'x-amz-decoded-content-length': String(bytes),
+      'x-amz-sdk-checksum-algorithm': 'CRC32',
+      'x-amz-trailer': 'x-amz-checksum-crc32',
+    });
+    return wireHead(this.#target, put, { 'transfer-encoding': 'chunked' });
+  }
+
+  async #get(path: string, answerBytes: number, headers: Message['headers'] = {}): Promise<Request> {
+    const get = message('GET', path, { ...headers, 'x-amz-checksum-mode': 'ENABLED' });
+    return { first: await wireHead(this.#target, get, {}), answerBytes };
+  }
+}

@@ -1,0 +1,68 @@
+/** Sends a finite load. Unlike a turn of load.ts, it interrupts no request, so all CPU time has a request. */
+import type { Answer } from '../answer.ts';
+import { Connection, type RequestBytes } from '../connection.ts';
+import type { Target } from '../harness/requests.ts';
+
+export type Address = Pick<Target, 'port' | 'ca'>;
+
+export interface Request extends RequestBytes {
+  readonly onAnswer?: (answer: Answer) => void;
+}
+
+/**
+ * Sends the requests over `connections` new connections, each with one request in flight. Resolves with the
+ * latency of each request in milliseconds. Rejects if any request fails.
+ */
+export async function sendAll(
+  { port, ca }: Address,
+  connections: number,
+  requests: Iterator<Request, unknown>,
+): Promise<number[]> {
+  const latencies: number[] = [];
+  const runConnection = () =>
+    new Promise<void>((resolve, reject) => {
+      const first = requests.next();
+      if (first.done) return resolve();
+      let request = first.value;
+      const failed = (reason: string) => {
+        connection.stop();
+        reject(new Error(`A request failed: ${reason}`));
+      };
+      const answered = (answer: Answer, milliseconds: number) => {
+        const { status, length, body } = answer;
+        if (status !== 200 && status !== 206) return failed(`status ${status}: ${body}`);
+        if (length !== (request.answerBytes ?? length)) return failed(`the response has ${length} bytes`);
+        latencies.push(milliseconds);
+        request.onAnswer?.(answer);
+        const next = requests.next();
+        if (next.done) {
+          connection.stop();
+          resolve();
+        } else request = next.value;
+      };
+      const connection = new Connection({
+        host: '127.0.0.1',
+        port,
+        ca,
+        next: () => request,
+        answered,
+        failed,
+      });
+    });
+  await Promise.all(Array.from({ length: connections }, runConnection));
+  return latencies;
+}
+
+/** Yields the items until they run out or `seconds` have passed since the first one. */
+export function* during<Item>(seconds: number, items: Iterable<Item>): Generator<Item> {
+  const deadline = performance.now() + 1000 * seconds;
+  for (const item of items) {
+    yield item;
+    if (performance.now() > deadline) return;
+  }
+}
+
+/** Yields the items of a non-empty list round-robin, without end. */
+export function* cycle<Item>(items: readonly Item[]): Generator<Item> {
+  for (;;) yield* items;
+}
