@@ -29,8 +29,8 @@ const { values: options } = parseArgs({
   options: {
     results: { type: 'string', default: benchPath('results', 'speed.json') },
     runs: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '2' },
-    'warm-up': { type: 'string', default: '4' },
+    seconds: { type: 'string', default: '3' },
+    'warm-up': { type: 'string', default: '3' },
     redraw: { type: 'boolean', default: false },
   },
 });
