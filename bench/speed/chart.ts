@@ -1,4 +1,6 @@
-/** Draws the results of the speed benchmark as a bar chart in SVG: a row per workload, a column per metric. */
+/**
+ * Draws the results of the speed benchmark as a bar chart in SVG: a row per workload, a column per metric.
+ */
 import {
   cpuTime,
   describeMachine,

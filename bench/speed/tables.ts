@@ -30,7 +30,9 @@ function rangeCell(metric: Metric, series: Series): string {
   return `${[...ends].join('–')} ${metric.unitOf(series[0])}`;
 }
 
-/** The README's table: the medians of the production configuration, and its CPU time relative to each peer. */
+/**
+ * The README's table: the medians of the production configuration, and its CPU time relative to each peer.
+ */
 function renderSummary(results: Results): string {
   const metrics = [throughput, p99Latency, cpuTime];
   const rows = seriesByWorkload(results).flatMap(([workload, all]) =>

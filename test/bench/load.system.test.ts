@@ -17,6 +17,7 @@ test('a response is complete at its last byte, and the next one begins after it'
       assert.equal(reader.take(bytes.subarray(at, at + 1)), undefined);
     assert.deepEqual(reader.take(bytes.subarray(-1)), {
       status: 400,
+      head: 'HTTP/1.1 400 Bad Request\r\nDate: now\r\nContent-Length: 7\r\nConnection: close',
       close: true,
       length: 7,
       body: Buffer.from('{"a":1}'),
