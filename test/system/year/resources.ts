@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { tileTable } from '../../../src/server/platform/audit/tree-rows.ts';
-import { KEEP_CHANGES } from '../../../src/server/platform/database/contract.ts';
 import type { Sizes, Storage } from './storage.ts';
 
 /** Sizes are in bytes. */
@@ -14,8 +13,6 @@ export interface Sample {
   readonly openFiles: number;
   /** The data folder; on nodes also the database, the bucket of objects and the volume host's folder. */
   readonly data: number;
-  /** The data without PostgreSQL's change feed, which grows until it has KEEP_CHANGES commits. */
-  readonly restOfData: number;
   readonly backup: number;
   /** The hashes of the audit log that are rows, until 65,536 of them become a bundle. */
   readonly newHashes: number;
@@ -50,12 +47,6 @@ export async function measureParts(storage: Storage) {
   return { parts, newHashes, snapshots: kinds.get('snapshots')?.length ?? 0 };
 }
 
-/** The tables of PostgreSQL's change feed, by their names in the result of `Site.measureDisks`. */
-const CHANGE_FEED = ['PostgreSQL change', 'PostgreSQL commit_mark'];
-
-export const withoutChangeFeed = (sizes: Sizes): Sizes =>
-  sizes.filter(([name]) => !CHANGE_FEED.includes(name));
-
 export const totalOf = (sizes: Sizes): number => sizes.reduce((sum, [, bytes]) => sum + bytes, 0);
 
 const sumOver = (pids: readonly number[], measure: (pid: number) => number): number =>
@@ -88,7 +79,7 @@ const MAX_GROWTH = 1.3;
 const ALLOWANCES = [
   ['memory', 0],
   ['openFiles', 0],
-  ['restOfData', 2 ** 21],
+  ['data', 2 ** 21],
   ['restOfBackup', 2 ** 21],
   ['tenantMemory', 0],
   ['tenantOpenFiles', 0],
@@ -96,20 +87,16 @@ const ALLOWANCES = [
 ] as const;
 /** A bundle's worth of hashes in base64, with their ids and the few rows of higher levels. */
 const MAX_NEW_HASHES = 3 * 2 ** 20;
-/** The change feed takes about 350 bytes for each commit of these tenants, including its indexes. */
-const MAX_CHANGE_FEED = 500 * KEEP_CHANGES;
 
 /**
  * The tenants keep about as much in every month, so each measure must level off too. This compares the median
  * of the latest month with the peak before LEVEL_DAY. A peak is needed because a restart lowers the memory.
  *
  * The new hashes of the audit log rise and fall, and these tenants need most of the year to fill a bundle. So
- * the first months do not show their peak, and they have a fixed limit instead. The change feed has a fixed
- * limit too, because the tenants need more than a year to fill it.
+ * the first months do not show their peak, and they have a fixed limit instead.
  */
 export function checkGrowth(samples: readonly Sample[]): void {
-  const { newHashes = 0, data = 0, restOfData = 0 } = samples.at(-1) ?? {};
-  assert.ok(data - restOfData <= MAX_CHANGE_FEED, `the change feed takes ${data - restOfData} bytes`);
+  const { newHashes = 0 } = samples.at(-1) ?? {};
   assert.ok(newHashes <= MAX_NEW_HASHES, `${newHashes} bytes of hashes have not become a bundle`);
   const early = samples.filter(({ day }) => day < LEVEL_DAY);
   if (samples.length < early.length + MONTH) return;

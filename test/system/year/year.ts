@@ -32,7 +32,6 @@ import {
   openFilesOf,
   type Sample,
   totalOf,
-  withoutChangeFeed,
 } from './resources.ts';
 import { Tenant } from './tenant.ts';
 
@@ -106,7 +105,6 @@ async function takeSample(): Promise<void> {
     memory: memoryOf(operator),
     openFiles: openFilesOf(operator),
     data: totalOf(data),
-    restOfData: totalOf(withoutChangeFeed(data)),
     backup,
     newHashes,
     restOfBackup: backup - snapshots * newHashes,
