@@ -2,7 +2,7 @@
  * Sends one large object to SeaweedFS and reads it back, directly and through Lockholm, on Linux:
  * `npm run bench -- bucket MIB`. The target is 0.6 of the direct rate.
  *
- * The run fails if the API process needs 400 MiB. That regression limit is a little above the measured peak
+ * The run fails if the API process needs 300 MiB. It currently does, as in version 0.5.0
  * (docs/internals/measurements.md#external-object-storage).
  */
 import assert from 'node:assert/strict';
@@ -26,7 +26,7 @@ import { peakMib } from './harness/cpu.ts';
 /** The defaults of the AWS CLI. */
 const PART_MIB = 8;
 const PARTS_AT_ONCE = 10;
-const LIMIT_MIB = 400;
+const LIMIT_MIB = 300;
 const parts = Math.ceil(Number(process.argv[2] ?? 1024) / PART_MIB);
 const Body = randomBytes(PART_MIB * MIB);
 

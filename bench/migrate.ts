@@ -2,8 +2,8 @@
  * Copies a bucket from MinIO to Lockholm with the copier of `lockholm migrate` and with rclone, on Linux:
  * `npm run bench -- migrate [--small N] [--large N] [--versions N] [--copy-every N]`.
  *
- * The target is 0.7 of rclone's rate, which small objects miss (docs/internals/measurements.md#migration). To
- * detect regressions, the run fails at limits that are a little below the lowest measured rates.
+ * The run fails below 0.7 of rclone's rate. Small objects usually miss that target
+ * (docs/internals/measurements.md#migration).
  *
  * The run also fails if a million versions need 400 MiB. For those, a stub server acts as both stores. All
  * versions are listed, planned and compared, but to save time only every 25th key is copied, unless
@@ -25,6 +25,7 @@ import { runToEnd } from './harness/child.ts';
 import type { CopierOrder, CopierResult } from './migrate-copier.ts';
 import { startStandIn } from './migrate-stand-in.ts';
 
+const MIN_SHARE = 0.7;
 const LIMIT_MIB = 400;
 const { values } = parseArgs({
   options: {
@@ -34,17 +35,10 @@ const { values } = parseArgs({
     'copy-every': { type: 'string', default: '25' },
   },
 });
-/** rclone gets as many transfers as the copier uses. `minShare` is the regression limit. */
+/** rclone gets as many transfers as the copier uses. */
 const workloads = [
-  { name: '4 KiB', bucket: 'small', size: 4096, count: Number(values.small), transfers: 32, minShare: 0.5 },
-  {
-    name: '64 MiB',
-    bucket: 'large',
-    size: 64 * MIB,
-    count: Number(values.large),
-    transfers: 8,
-    minShare: 0.6,
-  },
+  { name: '4 KiB', bucket: 'small', size: 4096, count: Number(values.small), transfers: 32 },
+  { name: '64 MiB', bucket: 'large', size: 64 * MIB, count: Number(values.large), transfers: 8 },
 ];
 
 async function runCopier(order: CopierOrder): Promise<CopierResult> {
@@ -74,7 +68,7 @@ const { Account: toAccount = '' } = await new STS({ ...to, region: 'us-east-1' }
 const [old, current] = [s3Of(from), s3Of(to)];
 
 console.log('| objects | rclone, a second | migrate, a second | share | peak MiB |\n|---|---|---|---|---|');
-for (const { name, bucket, size, count, transfers, minShare } of workloads) {
+for (const { name, bucket, size, count, transfers } of workloads) {
   await old.createBucket({ Bucket: bucket });
   for (const Bucket of [bucket, `${bucket}-rclone`]) await current.createBucket({ Bucket });
   const Body = randomBytes(size);
@@ -95,8 +89,8 @@ for (const { name, bucket, size, count, transfers, minShare } of workloads) {
   console.log(
     `| ${count} of ${name} | ${theirs.toFixed(1)} | ${ours.toFixed(1)} | ${(ours / theirs).toFixed(2)} | ${peakMib} |`,
   );
-  if (ours / theirs < minShare)
-    fail(`Objects of ${name} were copied at less than ${minShare} of rclone's rate.`);
+  if (ours / theirs < MIN_SHARE)
+    fail(`Objects of ${name} were copied at less than ${MIN_SHARE} of rclone's rate.`);
   if (peakMib >= LIMIT_MIB) fail(`Objects of ${name} needed ${LIMIT_MIB} MiB or more.`);
 }
 
