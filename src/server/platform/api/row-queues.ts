@@ -75,9 +75,14 @@ export class RowQueues {
  */
 const isQueued = ({ table }: RowRef): boolean => table !== 'object-version';
 
+/**
+ * Whether a row stays unlocked if a change only requires it to be unchanged. Every change of an S3 object
+ * depends on its bucket's row, and every copy of a migration on the bucket's cutover record. Locking these
+ * rows would serialise all such writes to the bucket, with one disk sync for each.
+ */
+const isSharedCondition = ({ table }: RowRef): boolean => table === 'bucket' || table === 'migration-record';
+
 function rowsOf({ put = [], delete: gone = [], expect = [] }: RowsChange): readonly string[] {
-  // Do not lock an S3 bucket's row if the change only requires it to be unchanged, as every change of an
-  // object does. Locking that row would serialise all writes to the bucket.
-  const expected = expect.filter(({ table }) => table !== 'bucket');
+  const expected = expect.filter((row) => !isSharedCondition(row));
   return [...put, ...gone, ...expected].filter(isQueued).map(({ table, id }: RowRef) => `${table}/${id}`);
 }

@@ -63,6 +63,14 @@ describe('rows are held by one call at a time', () => {
     assert.equal(await queues.take(held, change('a')), false);
   });
 
+  for (const table of ['bucket', 'migration-record'] as const)
+    test(`changes do not wait for each other if they only depend on the same row of ${table}`, async () => {
+      const queues = new RowQueues(0);
+      const condition = { expect: [{ table, id: 'a', read: undefined }] };
+      assert.equal(await queues.take(new Set(), condition), false);
+      assert.equal(await queues.take(new Set(), condition), false);
+    });
+
   test('no combination of rows deadlocks, and no row has two holders', async () => {
     const queues = new RowQueues(1000);
     const random = seeded('row queues');
