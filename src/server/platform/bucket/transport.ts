@@ -6,6 +6,7 @@
  * limit. Network errors and transient statuses are retried with backoff, within `RetryLimits`. Any other
  * refusal becomes a BucketError at once, with advice for the operator.
  */
+
 import { createHash } from 'node:crypto';
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,6 +15,7 @@ import { authoritiesFile, TrustMaterial } from '../../../base/files/trust/materi
 import { asConnectionError } from '../../../base/net/connection-error.ts';
 import { createAgent, startRequest } from '../../../base/net/outgoing.ts';
 import { Backoff } from '../../../base/processes/backoff.ts';
+import { release } from '../../../base/release-buffer.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { AwsCredentials } from './aws-files.ts';
 import { BucketError } from './errors.ts';
@@ -330,6 +332,7 @@ export class Transport {
         // Close the connection if the request is unfinished. A store that answers before it has the body may
         // never read the rest.
         reply.on('close', () => call.writableFinished || call.destroy());
+        releaseParsedChunks(reply);
         resolve(reply);
       });
       if (this.#progress !== undefined && body.size > PROGRESS_BYTES)
@@ -350,6 +353,19 @@ async function writeInSteps(call: ClientRequest, body: Payload, progress: () => 
     if (chunk.length >= PROGRESS_BYTES) progress();
   }
   call.end();
+}
+
+/**
+ * Frees each chunk from the socket after Node's HTTP parser has copied the body out of it. Otherwise a
+ * download leaves up to 64 MiB of such chunks to the garbage collector.
+ *
+ * The listener must run after the parser's. So it is removed before the connection is used for the next
+ * request, whose parser adds a new listener.
+ */
+function releaseParsedChunks(reply: IncomingMessage): void {
+  const { socket } = reply;
+  socket.on('data', release);
+  reply.prependOnceListener('end', () => socket.off('data', release));
 }
 
 const stalled = (): Error => new Error('the store stalled');

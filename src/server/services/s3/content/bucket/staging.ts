@@ -12,7 +12,6 @@ import { PART_BYTES } from '../../../../platform/bucket/upload.ts';
 
 /** Parts are copied into reusable blocks, because the garbage collector frees large buffers too late. */
 const BLOCK = 256 * 1024;
-const MAX_IDLE_BLOCKS = 192;
 
 interface StagedPart {
   readonly blocks: Buffer[];
@@ -26,8 +25,11 @@ interface StagedPart {
 /** Keeps incomplete parts in memory up to a limit, and spools the rest to unlinked temporary files. */
 export class Staging {
   readonly #folder: string;
-  /** Blocks that are ready for reuse. */
-  readonly #idle: Buffer[] = [];
+  /**
+   * The memory of the blocks that are ready for reuse. The references are weak, so that the garbage collector
+   * frees the blocks when uploads no longer need them.
+   */
+  readonly #idle: WeakRef<ArrayBufferLike>[] = [];
   /** The memory of all blocks, to distinguish them from other chunks in `recycle`. */
   readonly #blocks = new WeakSet<ArrayBufferLike>();
   /** How many more blocks the incomplete parts may use. */
@@ -69,13 +71,15 @@ export class Staging {
 
   /** Makes the chunks that `inWholeParts` has yielded available for reuse. */
   recycle(chunks: readonly Uint8Array[]): void {
-    for (const { buffer } of chunks)
-      if (this.#blocks.has(buffer) && this.#idle.length < MAX_IDLE_BLOCKS)
-        this.#idle.push(Buffer.from(buffer));
+    for (const { buffer } of chunks) if (this.#blocks.has(buffer)) this.#idle.push(new WeakRef(buffer));
   }
 
   #takeBlock(): Buffer {
-    const block = this.#idle.pop() ?? Buffer.allocUnsafeSlow(BLOCK);
+    while (this.#idle.length > 0) {
+      const memory = this.#idle.pop()?.deref();
+      if (memory !== undefined) return Buffer.from(memory);
+    }
+    const block = Buffer.allocUnsafeSlow(BLOCK);
     this.#blocks.add(block.buffer);
     return block;
   }
