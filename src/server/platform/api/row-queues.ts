@@ -5,7 +5,7 @@
  */
 import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
 import { currentParty } from '../../../base/scheduling/party.ts';
-import type { RowRef } from '../database/contract.ts';
+import type { RowRef, TableName } from '../database/contract.ts';
 import type { RowsChange } from '../database/rows-contract.ts';
 import { tooManyChanges } from './errors.ts';
 
@@ -76,13 +76,19 @@ export class RowQueues {
 const isQueued = ({ table }: RowRef): boolean => table !== 'object-version';
 
 /**
- * Whether a row stays unlocked if a change only requires it to be unchanged. Every change of an S3 object
- * depends on its bucket's row, and every copy of a migration on the bucket's cutover record. Locking these
- * rows would serialise all such writes to the bucket, with one disk sync for each.
+ * The tables whose rows stay unlocked if a change only requires them to be unchanged. Many concurrent writes
+ * depend on one such row: objects on their bucket, parts on their multipart upload, blocks on their EBS
+ * snapshot, and the copies of a migration on their cutover record. A lock would serialise these writes, with
+ * one disk sync for each.
  */
-const isSharedCondition = ({ table }: RowRef): boolean => table === 'bucket' || table === 'migration-record';
+const SHARED_CONDITIONS: ReadonlySet<TableName> = new Set([
+  'bucket',
+  'upload',
+  'snapshot',
+  'migration-record',
+]);
 
 function rowsOf({ put = [], delete: gone = [], expect = [] }: RowsChange): readonly string[] {
-  const expected = expect.filter((row) => !isSharedCondition(row));
+  const expected = expect.filter(({ table }) => !SHARED_CONDITIONS.has(table));
   return [...put, ...gone, ...expected].filter(isQueued).map(({ table, id }: RowRef) => `${table}/${id}`);
 }
