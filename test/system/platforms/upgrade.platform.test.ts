@@ -285,6 +285,7 @@ test('after a second upgrade, 0.5.0 restores all that was acknowledged before th
     await server.run(SWAP);
     await unlockDevice('unlock');
   });
+  assert.doesNotMatch(await server.run(blockWith(GUIDE, 'find /opt')), /-new$/m);
   await server.run(blockWith(GUIDE, 'backup restore'));
   const [promote = '', resume = ''] = blockWith(GUIDE, 'backup promote').split('\n');
   // The command asks to be repeated if the first backup is slow.
