@@ -16,3 +16,13 @@ test('an attempt that the deadline cuts short does not hide the reason of the on
   assert.equal(code, 1);
   assert.match(stderr, /the disk is full/);
 });
+
+test('a server that listens on all addresses is asked at 127.0.0.1, because IPv6 may be disabled', async () => {
+  await using server = createServer((_request, response) => response.end());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo;
+  const env = { LOCKHOLM_LISTEN: `[::]:${port}`, LOCKHOLM_DATA: ':memory:' };
+  const { stdout, stderr } = await lockholm(['admin', 'wait', '--json', '--timeout', '10'], { env });
+  assert.equal(stderr, '');
+  assert.deepEqual(JSON.parse(stdout), { Endpoint: `http://127.0.0.1:${port}` });
+});

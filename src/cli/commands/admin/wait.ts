@@ -16,8 +16,8 @@ import { ConnectionError } from '../../../base/net/connection-error.ts';
 import { createFetch } from '../../../base/net/fetch.ts';
 import { commandRoute } from '../../../base/net/outgoing.ts';
 import { retry } from '../../../base/scheduling/retry.ts';
-import { addressText } from '../../../keys/hsm/client/address.ts';
 import { findOperatorSocket } from '../../../server/operator/socket.ts';
+import { localEndpoint } from '../../../server/startup/endpoint.ts';
 import {
   addProfileOptions,
   type CaFile,
@@ -72,7 +72,8 @@ export function registerWait(program: Command, settingsFor: (flags: Flags) => Li
     });
   command.action(async (options) => {
     const { listen, tls, tlsCert } = settingsFor(givenFlags(command));
-    const configured = `${tls === 'off' && tlsCert === null ? 'http' : 'https'}://${addressText(listen)}`;
+    const scheme = tls === 'off' && tlsCert === null ? 'http' : 'https';
+    const configured = localEndpoint(listen.host, listen.port, scheme);
     const Endpoint = await untilReady({ endpointUrl: options.endpoint, ...options }, configured, namesServer);
     if (options.json) printJson({ Endpoint });
   });
