@@ -2,8 +2,6 @@
  * npm run package: writes the packages, their bill of materials and their checksums
  * (docs/getting-started/installation.md). Clean clones of one commit give the same bytes on the same
  * platform.
- *   --out FOLDER        default: release/
- *   --compression N     gzip's level, from 0 to 9; default: 6
  */
 import { createHash } from 'node:crypto';
 import {
@@ -18,8 +16,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
-import { parseArgs } from 'node:util';
 import ignore from 'ignore';
+import { readArguments } from '../bootstrap/arguments.ts';
 import { consoleFiles, ensureConsoleBuilt, ensureConsoleInstalled } from '../bootstrap/console.mjs';
 import { Failure, inRoot, main, pinnedNode, root, run } from '../bootstrap/project.mjs';
 import { build } from './build.ts';
@@ -93,8 +91,15 @@ async function writeRelease(folder: string, out: string, level: string) {
   console.log(`Wrote ${names.sbom} and SHA256SUMS. To install, see docs/getting-started/installation.md.`);
 }
 
+const USAGE = `npm run package -- [--out FOLDER] [--compression N]
+
+Writes the packages, their bill of materials and their checksums.
+
+  --out FOLDER        the folder for these files; default: release/
+  --compression N     gzip's level, from 0 to 9; default: 6`;
+
 await main(async () => {
-  const { values } = parseArgs({ options: { out: { type: 'string' }, compression: { type: 'string' } } });
+  const values = readArguments(USAGE, { out: { type: 'string' }, compression: { type: 'string' } });
   const { out = inRoot('release'), compression = '6' } = values;
   if (!/^[0-9]$/.test(compression)) throw new Failure('--compression takes a number from 0 to 9.');
   await ensureConsoleInstalled();

@@ -1,19 +1,23 @@
 /**
  * npm run release: checks the current commit, builds and signs its packages, asks, and pushes the version's
  * tag, from which the workflow publishes (docs/internals/releasing.md). Only that push changes the remote.
- *   --key FILE    the SSH key that signs the checksums
- *   --tested      the tests have passed on this commit, on another machine
  */
 import { type SpawnSyncOptions, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempDisposableSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { parseArgs } from 'node:util';
 import { parseJson } from '../../src/custody/aws/collect/fields.ts';
+import { readArguments } from '../bootstrap/arguments.ts';
 import { Failure, main } from '../bootstrap/project.mjs';
 import { isNewer } from './node-security.ts';
 import { requireWord } from './question.ts';
 
+const USAGE = `npm run release -- --key FILE [--tested]
+
+Checks the current commit, builds and signs its packages, and asks before it pushes the tag that publishes them.
+
+  --key FILE    the SSH key that signs the checksums
+  --tested      skip the tests, because they have passed on this commit on another machine`;
 const REMOTE = 'origin';
 const CHART = 'packaging/helm/lockholm/Chart.yaml';
 const NOTHING = 'Nothing was published.';
@@ -118,7 +122,7 @@ function pushTag(commit: string, checksums: string): void {
 }
 
 await main(async () => {
-  const { values } = parseArgs({ options: { key: { type: 'string' }, tested: { type: 'boolean' } } });
+  const values = readArguments(USAGE, { key: { type: 'string' }, tested: { type: 'boolean' } });
   if (values.key === undefined)
     throw new Failure('Name the SSH key for releases: npm run release -- --key FILE');
   const { tested = false } = values;

@@ -40,6 +40,11 @@ export async function runNamed(
     console.error(`Choose one of these names:\n\n${listNames(script, programs)}`);
     return 2;
   }
+  if (args.includes('--help')) {
+    console.log(`npm run ${script} -- ${name}: ${program.about}.`);
+    console.log(`For its arguments, see docs/internals/scripts.md and the top of ${program.file}.`);
+    return 0;
+  }
   const env = {
     ...program.defaults,
     ...process.env,

@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { readArguments } from '../bootstrap/arguments.ts';
 import { seconds } from './common/screen.ts';
 import { lastLines, stopAll } from './common/server.ts';
 import { offerConsole } from './explore.ts';
@@ -10,7 +10,7 @@ import { tour } from './tour.ts';
 
 const INTERRUPTED = 130;
 
-const { keep } = parseArgs({ options: { keep: { type: 'boolean', default: false } } }).values;
+const { keep } = readArguments('npm run tour -- [--keep]', { keep: { type: 'boolean', default: false } });
 const newFolder = (name: string) => mkdtemp(join(tmpdir(), `lockholm-${name}-`));
 const folder = await newFolder('tour');
 const pages = await newFolder('custody');

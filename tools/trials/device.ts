@@ -36,7 +36,8 @@ async function runCheck(args: readonly string[]) {
 
 await main(async () => {
   const args = process.argv.slice(2);
-  if (args.length === 0 || args.includes('--help')) throw new Failure(`Usage: ${USAGE}`);
+  if (args.includes('--help')) return console.log(`Usage: ${USAGE}`);
+  if (args.length === 0) throw new Failure(`Usage: ${USAGE}`);
   const { code, data } = await runCheck(args);
   if (code === EXIT_USAGE) throw new Failure(`${data}\nUsage: ${USAGE}`);
   if (code !== 0) {

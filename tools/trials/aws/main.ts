@@ -1,10 +1,6 @@
 /**
  * npm run try:aws: tries `custody aws` and `migrate` on a real account, and prints a report that can be
  * published (docs/internals/first-aws-run.md).
- *   --profile NAME     the profile of the account; by default, the environment chooses
- *   --region NAME      examine only this Region; may be repeated
- *   --only SELECTOR    plan the migration of these buckets only; may be repeated
- *   --create           instead, migrate a sample that it creates, after a question that lists the cost
  *
  * The report is built from the names of calls, codes of errors and causes. No output of a command and no
  * message of AWS gets into it, so nothing has to be redacted.
@@ -12,7 +8,7 @@
 import { mkdtemp, mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { inspect, parseArgs } from 'node:util';
+import { inspect } from 'node:util';
 import { STS } from '@aws-sdk/client-sts';
 import { messageOf } from '../../../src/base/errors.ts';
 import type { Outcome } from '../../../src/cli/commands/migrate/text.ts';
@@ -20,6 +16,7 @@ import { askMfaCode } from '../../../src/cli/terminal/mfa-prompt.ts';
 import { openProfile } from '../../../src/custody/aws/collect/profile.ts';
 import { errorName } from '../../../src/custody/aws/collect/recording.ts';
 import type { AwsReport } from '../../../src/custody/aws/evaluate/report.ts';
+import { readArguments } from '../../bootstrap/arguments.ts';
 import { Failure, main } from '../../bootstrap/project.mjs';
 import { requireWord } from '../../release/question.ts';
 import { stopAll } from '../../tour/common/server.ts';
@@ -36,13 +33,20 @@ interface Result {
   readonly line: string;
 }
 
-const { values } = parseArgs({
-  options: {
-    profile: { type: 'string' },
-    region: { type: 'string', multiple: true, default: [] },
-    only: { type: 'string', multiple: true, default: [] },
-    create: { type: 'boolean' },
-  },
+const USAGE = `npm run try:aws -- [--profile NAME] [--region NAME] [--only SELECTOR] [--create]
+
+Runs the custody report and plans a migration on a real AWS account, and prints a report that you can publish.
+
+  --profile NAME     the profile of the account; by default, the environment chooses
+  --region NAME      examine only this Region; may be repeated
+  --only SELECTOR    plan the migration of these buckets only; may be repeated
+  --create           instead, create a sample on AWS and migrate it, after a question that lists the cost`;
+
+const values = readArguments(USAGE, {
+  profile: { type: 'string' },
+  region: { type: 'string', multiple: true, default: [] },
+  only: { type: 'string', multiple: true, default: [] },
+  create: { type: 'boolean' },
 });
 const flags = (name: 'region' | 'only') => values[name].flatMap((value) => [`--${name}`, value]);
 const listOf = (items: Iterable<string>): string => [...new Set(items)].sort().join(', ') || 'none';
