@@ -8,6 +8,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { until } from '../../../../tools/cluster/checker.ts';
 import { type Ledger, untilRecovered } from '../../../server/recovery/site.ts';
@@ -30,7 +31,8 @@ const LOOP_MS = 4000;
 const STALL_MS = 120_000;
 /** A node has ten connections. As many again may be sessions that it has given up, and that are ending. */
 const MAX_SESSIONS_PER_NODE = 20;
-const SESSIONS = "SELECT FROM pg_stat_activity WHERE application_name = 'lockholm'";
+const SESSIONS = `SELECT pid, state, wait_event, pg_blocking_pids(pid)::text AS blockers, left(query, 100) AS query
+  FROM pg_stat_activity WHERE application_name = 'lockholm'`;
 
 /** Runs `work`, and waits until HAProxy has the node back. */
 async function untilBack({ haproxy, nodes }: Site, node: SiteServer, work: () => Promise<void>) {
@@ -45,11 +47,24 @@ async function rejoin(member: Member): Promise<void> {
   await until('the member is the synchronous standby', () => member.is('sync'));
 }
 
-/** Resolves when another node has taken the lead since the logs had these sizes. */
-async function untilReplaced({ nodes }: Site, node: SiteServer, from: readonly number[]): Promise<void> {
-  await until('another node leads', () =>
-    nodes.some((each, i) => each !== node && each.server.logged().includes('this node leads', from[i])),
-  );
+/**
+ * Resolves when another node has taken the lead since the logs had these sizes. A rejection includes the
+ * nodes' logs and database sessions, because the test deletes both when it ends.
+ */
+async function untilReplaced({ nodes, url }: Site, node: SiteServer, from: readonly number[]): Promise<void> {
+  const logs = () => nodes.map(({ server }, i) => server.logged().slice(from[i]));
+  try {
+    await until('another node leads', () =>
+      logs().some((log, i) => nodes[i] !== node && log.includes('this node leads')),
+    );
+  } catch (cause) {
+    const evidence = {
+      formerLeader: nodes.indexOf(node),
+      logs: logs(),
+      sessions: await sql(url, SESSIONS).catch(String),
+    };
+    throw new Error(`The leader was not replaced: ${inspect(evidence)}`, { cause });
+  }
 }
 
 /** Loses a database without closing its connections, until calls are answered without it. */
