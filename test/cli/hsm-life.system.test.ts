@@ -173,8 +173,15 @@ test('users are made, listed, given passwords and deleted', async () => {
 test('wrong passwords delay logins from their address, except with the unlock code', async () => {
   commands.write('wrong.txt', 'wrong-password');
   const wrong = ['key', 'list', '--user', 'alice', '--password-file', 'wrong.txt'];
-  for (let i = 0; i < 10; i++)
+  for (let i = 0; i < 7; i++)
     await commands.fails(1, /The password is wrong, or there is no user alice/, ...wrong);
+  // The error names an environment variable only if the password came from it.
+  const env = { LOCKHOLM_HSM_PASSWORD: 'wrong-password' };
+  const fromVariable = await commands.run(['key', 'list', '--user', 'alice'], { env });
+  assert.match(fromVariable.stderr, /came from the environment variable LOCKHOLM_HSM_PASSWORD/);
+  const fromPin = await commands.run(['key', 'list'], { env: { CLOUDHSM_PIN: 'alice:wrong-password' } });
+  assert.match(fromPin.stdout + fromPin.stderr, /came from the environment variable CLOUDHSM_PIN/);
+  assert.match((await commands.run(wrong, { env })).stderr, /there is no user alice\.$/m);
   const other = commands.write('other-code.txt', formatCode(randomBytes(16)));
   const right = ['user', 'list', '--user', 'admin', '--password-file', 'admin.txt'];
   await commands.fails(1, /try again in \d+ s.*--with-unlock-code/, ...right);

@@ -11,7 +11,7 @@ import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
-import { readSecret } from '../terminal/secret-input.ts';
+import { readSecret, readSecretWithSource } from '../terminal/secret-input.ts';
 import { type ConnectedHsm, withAnyHsm } from './connect.ts';
 import { rememberGeneration } from './generations.ts';
 import { addHsmOptions, type Selection } from './selection.ts';
@@ -59,6 +59,8 @@ export async function withUserSession<T>(
 export interface Credentials {
   readonly user: string;
   readonly password: string;
+  /** The name of the environment variable that supplied the password, if one did. */
+  readonly passwordVariable?: string | undefined;
   /** The HSM's unlock code. Proving it skips the delay that follows failed logins. */
   readonly unlockCode?: string;
   /** The role that the user is expected to have. */
@@ -72,16 +74,10 @@ export interface Credentials {
 export async function credentials(options: LoginOptions): Promise<Credentials> {
   const { user, passwordFile, withUnlockCode: codeFile } = options;
   if (user === undefined) throw new Failure(`Specify a user: --user NAME (or ${HSM_USER}).`, EXIT_USAGE);
-  const given = (passwordFile === undefined && options.pin) || {
-    password: await readSecret({
-      name: 'password',
-      option: '--password-file',
-      file: passwordFile,
-      variable: HSM_PASSWORD,
-      question: `Password of ${user}`,
-      twice: false,
-    }),
-  };
+  const given =
+    passwordFile === undefined && options.pin
+      ? { ...options.pin, passwordVariable: 'CLOUDHSM_PIN' }
+      : await readPassword(user, passwordFile);
   if (codeFile === undefined) return { user, ...given };
   const unlockCode = await readSecret({
     name: 'unlock code',
@@ -94,13 +90,25 @@ export async function credentials(options: LoginOptions): Promise<Credentials> {
   return { user, ...given, unlockCode };
 }
 
+async function readPassword(user: string, file: string | undefined) {
+  const { value, variable } = await readSecretWithSource({
+    name: 'password',
+    option: '--password-file',
+    file,
+    variable: HSM_PASSWORD,
+    question: `Password of ${user}`,
+    twice: false,
+  });
+  return { password: value, passwordVariable: variable };
+}
+
 /**
  * Logs in, and records the HSM's generation (a counter that only increases), to detect a later rollback of
  * its files. Rejects with a Failure for a wrong password.
  */
 export async function login(
   hsm: ConnectedHsm,
-  { user, password, unlockCode, role: expected }: Credentials,
+  { user, password, passwordVariable, unlockCode, role: expected }: Credentials,
 ): Promise<HsmSession> {
   if (unlockCode !== undefined) await proveUnlockCode(hsm.connection, unlockCode);
   try {
@@ -111,6 +119,14 @@ export async function login(
     return { ...hsm, user, role: userRoles[role] ?? 'appliance' };
   } catch (error) {
     if (!(error instanceof HsmError) || error.code !== 'wrong-credential') throw error;
-    throw new Failure(`${hsm.where}: The password is wrong, or there is no user ${user}.`, undefined, error);
+    const source =
+      passwordVariable === undefined
+        ? ''
+        : ` The password came from the environment variable ${passwordVariable}. Correct or unset that variable.`;
+    throw new Failure(
+      `${hsm.where}: The password is wrong, or there is no user ${user}.${source}`,
+      undefined,
+      error,
+    );
   }
 }

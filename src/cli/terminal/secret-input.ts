@@ -41,14 +41,21 @@ export const passwordOption = (instead: string) =>
  * Failure.
  */
 export async function readSecret(secret: Secret): Promise<string> {
+  return (await readSecretWithSource(secret)).value;
+}
+
+/** Like `readSecret`, but also returns the name of the environment variable, if the secret came from it. */
+export async function readSecretWithSource(secret: Secret): Promise<{ value: string; variable?: string }> {
   const { file, variable, name, option } = secret;
   if (secret.argument !== undefined) {
     printNotice(`Other users of this machine can see --password. Prefer ${option} FILE.`);
-    return secret.argument;
+    return { value: secret.argument };
   }
   const found = file === undefined ? undefined : await fromFile(file, secret);
   if (found === '') throw new Failure(`The ${name} from ${option} ${file} is empty.`, EXIT_USAGE);
-  return found ?? (process.env[variable] || promptForSecret(secret));
+  if (found !== undefined) return { value: found };
+  const value = process.env[variable];
+  return value ? { value, variable } : { value: await promptForSecret(secret) };
 }
 
 /**
