@@ -1,0 +1,20 @@
+/** The npm scripts print their usage for `--help`, instead of running. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { programEnvironment } from '../support/environment.ts';
+import { runTool } from './run-tool.ts';
+
+const SCRIPTS = [
+  ['tools/release/publish.ts', [], /^Usage: npm run release /],
+  ['tools/release/package.ts', [], /^Usage: npm run package /],
+  ['tools/tour/main.ts', [], /^Usage: npm run tour /],
+  ['tools/trials/aws/main.ts', [], /^Usage: npm run try:aws /],
+  ['bench/by-name.ts', ['start'], /^npm run bench -- start: /],
+] as const;
+
+for (const [file, args, usage] of SCRIPTS)
+  test(`${file} prints its usage for --help`, async () => {
+    const { code, stdout, stderr } = await runTool(file, [...args, '--help'], { env: programEnvironment });
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, usage);
+  });
