@@ -30,6 +30,7 @@ import {
 } from '../../base/aws/profiles/resolve.ts';
 import { type CredentialSource, firstSourceOf, noCredentials } from '../../base/aws/profiles/source.ts';
 import { requireTrustedFiles } from '../../base/aws/profiles/trust.ts';
+import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { isUntrusted } from '../../base/net/connection-error.ts';
 import type { ServerOptions } from '../program/program.ts';
 import { Failure } from '../terminal/failure.ts';
@@ -264,7 +265,7 @@ async function requireSource(
   if (source === undefined)
     throw new Failure(
       `No credentials were found in your AWS files or in ${data}. Name a profile with --profile, or another data folder with --data.\n` +
-        `If lockholm init made the server, those of the first account are in its recovery folder: ${USE_RECOVERY_CREDENTIALS}`,
+        `If lockholm init set up the server, its recovery folder has the credentials of account ${FIRST_ACCOUNT}: ${USE_RECOVERY_CREDENTIALS}`,
     );
   if (isEndpointFromDataFolder && firstSourceOf(source).kind === 'web-identity')
     throw new Failure(

@@ -3,6 +3,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { shareDisk } from '../../base/files/disks.ts';
+import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { parseStep } from '../../base/text/next-step.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { SLOT_HOLDERS } from '../../custody/names.ts';
@@ -161,9 +162,8 @@ export function showNextSteps(plan: Plan): void {
     print(
       `Most S3 clients connect to BUCKET.${domain}, so add *.${domain} to your DNS${settings.tlsCert === null ? '' : ' and your certificate'}.`,
     );
-  const account = plan.company === undefined ? 'the first account' : `account ${plan.company}`;
   print(
-    `To use ${account}${plan.signIn ? ' while sign-in is down' : ''}:\n` +
+    `To use account ${plan.company ?? FIRST_ACCOUNT}${plan.signIn ? ' while sign-in is down' : ''}:\n` +
       `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(join(recovery, 'credentials'))}` +
       (plan.company === undefined ? '' : ` AWS_PROFILE=${COMPANY}`),
   );

@@ -82,7 +82,7 @@ export const signInRows: readonly SettingRow[] = [
     takes: '<number>',
     description:
       'the ID of the company’s account; SSO users choose from this account’s roles, and its administrators can offboard users',
-    defaultText: 'the first account',
+    defaultText: `account ${FIRST_ACCOUNT}`,
     parse: account,
   }),
   row('signInCa', {

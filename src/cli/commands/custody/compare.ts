@@ -36,7 +36,9 @@ export function registerCompare(custody: Command): void {
     const lines = [
       ...found.Warnings.flatMap((warning) => [...paragraph(`WARNING: ${warning}`, width), '']),
       `Who can read the data of account ${found.Account} without your cooperation?`,
-      ...(isTenant(options) ? [] : ['This is the first account. For another one, use its --profile.']),
+      ...(isTenant(options)
+        ? []
+        : ['This account was created with the server. For another account, use its --profile.']),
       ...(isUndeclared(found.SetUp) ? [] : paragraph(setUpText(found.SetUp), width)),
       '',
       ...splitTable(comparisonRows(found), 2, width).flatMap((table) => [...textTable(table, width), '']),

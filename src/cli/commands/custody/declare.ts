@@ -72,7 +72,7 @@ const defineCommand = (custody: Command) =>
         .optionsGroup('For the operator only:')
         .option(
           '--self-hosted <yes|no>',
-          'whether the first account belongs to the operator; or a list of the accounts that do',
+          `whether account ${FIRST_ACCOUNT}, which was created with the server, belongs to the operator; or a list of the accounts that do`,
         )
         .option(
           '--issuer <url=name>',
@@ -190,7 +190,7 @@ async function declareAsOperator(
   if ((answers.law || answers.provider) && !answers.selfHosted && ownAccounts(file).length === 0)
     printNotice(
       'All accounts count as your customers’, so the answers call you "the provider". ' +
-        'If the first account is your own, repeat this with --self-hosted yes.',
+        `If account ${FIRST_ACCOUNT}, which was created with the server, is your own, repeat this with --self-hosted yes.`,
     );
   if (obstacle) printNotice(obstacle);
 }
@@ -263,7 +263,7 @@ async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: T
   on.output.write('Press Enter to keep the current answer.\n');
   const own = ownAccounts({ facts });
   const selfHosted = await question(
-    'Is the first account for your own data, and not a customer’s? yes or no',
+    `Account ${FIRST_ACCOUNT} was created with the server. Is it for your own data, and not a customer’s? yes or no`,
     own.join() === FIRST_ACCOUNT ? ['yes'] : own,
   );
   const law = await question(
