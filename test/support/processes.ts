@@ -33,6 +33,12 @@ export function processesOf(ancestor: number, program: string): readonly number[
     .map(({ pid }) => pid);
 }
 
+/** Returns the state of a process as one letter of proc_pid_stat(5), such as `T` for a stopped process. */
+export function stateOf(pid: number): string {
+  const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+  return stat.charAt(stat.lastIndexOf(')') + 2);
+}
+
 /** SIGKILL to the HSM's own process: the one that has its files. */
 export function killHsm(ancestor: number, hsmId: string): void {
   const found = processesOf(ancestor, 'hsm/main').find((pid) =>

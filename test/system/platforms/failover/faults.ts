@@ -13,6 +13,7 @@ import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { until } from '../../../../tools/cluster/checker.ts';
 import { type Ledger, untilRecovered } from '../../../server/recovery/site.ts';
 import { sql } from '../../../support/postgres.ts';
+import { processesOf, stateOf } from '../../../support/processes.ts';
 import type { SiteServer } from '../../../tools/cluster/site.ts';
 import type { Member } from './patroni.ts';
 import type { Site } from './site.ts';
@@ -31,7 +32,8 @@ const LOOP_MS = 4000;
 const STALL_MS = 120_000;
 /** A node has ten connections. As many again may be sessions that it has given up, and that are ending. */
 const MAX_SESSIONS_PER_NODE = 20;
-const SESSIONS = `SELECT pid, state, wait_event, pg_blocking_pids(pid)::text AS blockers, left(query, 100) AS query
+const SESSIONS = `SELECT pid, state, state_change, wait_event, backend_xid::text,
+  pg_blocking_pids(pid)::text AS blockers, left(query, 100) AS query
   FROM pg_stat_activity WHERE application_name = 'lockholm'`;
 
 /** Runs `work`, and waits until HAProxy has the node back. */
@@ -49,7 +51,7 @@ async function rejoin(member: Member): Promise<void> {
 
 /**
  * Resolves when another node has taken the lead since the logs had these sizes. A rejection includes the
- * nodes' logs and database sessions, because the test deletes both when it ends.
+ * nodes' process states, logs and database sessions, because they are gone when the test ends.
  */
 async function untilReplaced({ nodes, url }: Site, node: SiteServer, from: readonly number[]): Promise<void> {
   const logs = () => nodes.map(({ server }, i) => server.logged().slice(from[i]));
@@ -60,6 +62,10 @@ async function untilReplaced({ nodes, url }: Site, node: SiteServer, from: reado
   } catch (cause) {
     const evidence = {
       formerLeader: nodes.indexOf(node),
+      // A frozen process has the state T. A process in another state may still be sending heartbeats.
+      apiProcesses: nodes.map(({ server }) =>
+        processesOf(server.pid, 'server/api-process/main').map(stateOf),
+      ),
       logs: logs(),
       sessions: await sql(url, SESSIONS).catch(String),
     };
@@ -124,7 +130,8 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   'The leading node is killed': {
     async cause(site, ledger) {
-      const [node, from] = [await site.leader(), logSizes(site)];
+      const from = logSizes(site);
+      const node = await site.leader();
       await untilBack(site, node, async () => {
         node.signalApiProcess('SIGKILL');
         await node.server.kill();
@@ -136,7 +143,8 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   'The leading node freezes': {
     async cause(site, ledger) {
-      const [node, from] = [await site.leader(), logSizes(site)];
+      const from = logSizes(site);
+      const node = await site.leader();
       const signal = (name: NodeJS.Signals) => {
         process.kill(node.server.pid, name);
         node.signalApiProcess(name);
