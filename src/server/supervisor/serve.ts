@@ -43,6 +43,9 @@ const apiProcessEnvironment = {
   ...childEnvironment(),
   // Each disk write blocks one thread. With the default of four, writes of different objects would queue.
   UV_THREADPOOL_SIZE: '16',
+  // By default, glibc gives most threads a separate heap (an *arena*), and memory that is freed in one arena
+  // cannot be reused by the others. Other C libraries ignore this variable.
+  MALLOC_ARENA_MAX: '2',
   // Pass the variables that name trusted CAs. The API process gets no proxy variables, because its proxies
   // are in the settings.
   ...Object.fromEntries(Object.keys(TRUST_VARIABLES).map((name) => [name, process.env[name]])),
