@@ -2,8 +2,7 @@
  * Sends one large object to SeaweedFS and reads it back, directly and through Lockholm, on Linux:
  * `npm run bench -- bucket MIB`. The target is 0.6 of the direct rate.
  *
- * The run fails if the API process needs 300 MiB. It currently does, as in version 0.5.0
- * (docs/internals/measurements.md#external-object-storage).
+ * The run fails if the API process needs 300 MiB.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
