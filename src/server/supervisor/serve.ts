@@ -44,7 +44,7 @@ const apiProcessEnvironment = {
   // Each disk write blocks one thread. With the default of four, writes of different objects would queue.
   UV_THREADPOOL_SIZE: '16',
   // By default, glibc gives most threads a separate heap (an *arena*), and memory that is freed in one arena
-  // cannot be reused by the others. Other C libraries ignore this variable.
+  // cannot be reused by the others. The backup process inherits this variable. Other C libraries ignore it.
   MALLOC_ARENA_MAX: '2',
   // Pass the variables that name trusted CAs. The API process gets no proxy variables, because its proxies
   // are in the settings.

@@ -37,9 +37,9 @@ const GRACE_MS = 1_000;
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
 export const API_PROCESS_FLAGS = [
-  // Raise the lowest limit of the heap. V8 marks the whole heap when the live objects (about 50 MiB), the
-  // space for new objects (32 MiB) and the recently allocated buffers (30 MiB or more under load) together
-  // reach the limit. With a limit of 128 MiB, that happens every two seconds.
+  // Raise the initial heap limit. V8 starts a full collection when the old objects (at least 50 MiB), the
+  // space for new objects (32 MiB) and the recently allocated buffers (about 30 MiB under load) together
+  // reach the limit. A limit of 128 MiB would cause a full collection every two seconds.
   '--initial-old-space-size=160',
   // Limit the heap's growth. On a large machine, V8 otherwise lets the heap grow to four times what is live,
   // and gives each thread 128 MiB for new objects.

@@ -72,7 +72,7 @@ const defineCommand = (custody: Command) =>
         .optionsGroup('For the operator only:')
         .option(
           '--self-hosted <yes|no>',
-          `whether account ${FIRST_ACCOUNT}, which was created with the server, belongs to the operator; or a list of the accounts that do`,
+          `whether the operator owns account ${FIRST_ACCOUNT}, which was created with the server; you can also list the operator’s accounts`,
         )
         .option(
           '--issuer <url=name>',
