@@ -181,7 +181,9 @@ test('wrong passwords delay logins from their address, except with the unlock co
   assert.match(fromVariable.stderr, /came from the environment variable LOCKHOLM_HSM_PASSWORD/);
   const fromPin = await commands.run(['key', 'list'], { env: { CLOUDHSM_PIN: 'alice:wrong-password' } });
   assert.match(fromPin.stdout + fromPin.stderr, /came from the environment variable CLOUDHSM_PIN/);
-  assert.match((await commands.run(wrong, { env })).stderr, /there is no user alice\.$/m);
+  const fromFile = await commands.run(wrong, { env });
+  assert.match(fromFile.stderr, /there is no user alice\.$/m);
+  assert.deepEqual([fromVariable.code, fromPin.code, fromFile.code], [1, 1, 1]);
   const other = commands.write('other-code.txt', formatCode(randomBytes(16)));
   const right = ['user', 'list', '--user', 'admin', '--password-file', 'admin.txt'];
   await commands.fails(1, /try again in \d+ s.*--with-unlock-code/, ...right);
