@@ -43,8 +43,9 @@ const apiProcessEnvironment = {
   ...childEnvironment(),
   // Each disk write blocks one thread. With the default of four, writes of different objects would queue.
   UV_THREADPOOL_SIZE: '16',
-  // By default, glibc gives most threads a separate heap (an *arena*), and memory that is freed in one arena
-  // cannot be reused by the others. The backup process inherits this variable. Other C libraries ignore it.
+  // Limit the number of malloc arenas, to reduce fragmentation. By default, glibc gives most threads their
+  // own arena, and one arena cannot reuse the memory that another has freed. The backup process inherits this
+  // variable. Other C libraries ignore the variable.
   MALLOC_ARENA_MAX: '2',
   // Pass the variables that name trusted CAs. The API process gets no proxy variables, because its proxies
   // are in the settings.
