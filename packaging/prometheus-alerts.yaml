@@ -358,8 +358,8 @@ groups:
         annotations:
           summary: The database file is corrupt, so keys and objects may be missing or unreadable.
           description: Check the disk, and restore the backup with the command that `lockholm status` shows. Do not run `REINDEX`
-            or `VACUUM`. Listings may be incomplete, so pause clients such as `aws s3 sync --delete`. Until the restore,
-            the backup is not pruned, so it also keeps deleted keys.
+            or `VACUUM`. S3 now refuses listings. Earlier ones may have been incomplete, so check clients such as `aws
+            s3 sync --delete`. Until the restore, the backup is not pruned, so it also keeps deleted keys.
       - alert: LockholmDataDamaged
         expr: lockholm_problem{kind="DataDamaged"} == 1
         for: 0m

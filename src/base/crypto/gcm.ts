@@ -13,6 +13,10 @@ export const FIXED_NONCE = Buffer.alloc(GCM_NONCE_SIZE);
 const ALGORITHM = 'aes-256-gcm';
 const options = { authTagLength: GCM_TAG_SIZE };
 
+/** Starts to encrypt a message that arrives in pieces, and has no additional authenticated data. */
+export const gcmCipher = (key: CipherKey, nonce: Uint8Array): CipherGCM =>
+  createCipheriv(ALGORITHM, key, nonce, options);
+
 /** Encrypts, and returns the ciphertext and the tag separately, without copying them. */
 export function gcmEncrypt(
   key: CipherKey,

@@ -147,6 +147,7 @@ admin domain revoke-sessions --yes
 admin storage usage
 admin storage limit payroll 500GiB
 admin storage erase
+admin storage allow-incomplete-listings AKIAIOSFODNN7EXAMPLE
 admin scrub
 admin clock acknowledge --yes
 admin completion > ~/.local/share/bash-completion/completions/lockholm

@@ -225,6 +225,7 @@ function platformOf(
     ledger: base.ledger,
     peers: base.databaseWatch.peers,
     hasRefusedRows: (account) => hasRefusedRows(base.freshRows, rows, account),
+    isDatabaseCorrupt: () => base.store.damage() !== undefined,
     erase: base.erase,
     backup: {
       isSuspended,

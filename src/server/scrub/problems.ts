@@ -78,7 +78,7 @@ export const scrubProblems: Problems<WatchedScrub, ScrubState> = {
       summary: 'The database file is corrupt, so keys and objects may be missing or unreadable.',
       advice:
         'Check the disk, and restore the backup with the command that `lockholm status` shows. Do not run `REINDEX` or `VACUUM`. ' +
-        'Listings may be incomplete, so pause clients such as `aws s3 sync --delete`. ' +
+        'S3 now refuses listings. Earlier ones may have been incomplete, so check clients such as `aws s3 sync --delete`. ' +
         'Until the restore, the backup is not pruned, so it also keeps deleted keys.',
       detect: (scrub) => describeCorruption(scrub),
     },

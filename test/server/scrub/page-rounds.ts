@@ -29,7 +29,8 @@ import { tenantRows } from './rounds.ts';
 const TAMPERED = { refusesRows: true };
 const FOLDERS = ['data', 'repo'];
 const RESTORED = 'data-restored';
-const OBJECTS = 100;
+/** The objects of the bucket `files`. Long names spread the index over several pages. */
+export const OBJECT_PATHS = Array.from({ length: 100 }, (_, i) => `/files/${i}-${'x'.repeat(100)}`);
 const RESTORES_PER_START = 5;
 
 /**
@@ -71,10 +72,9 @@ export class PageRounds implements AsyncDisposable {
     const site = await startSite(['--backup-days', '0'], undefined, undefined, TAMPERED);
     const estate = new Estate(site);
     await estate.add('first');
-    // Long names spread the index over several pages.
-    for (let i = 0; i < OBJECTS; i++) {
+    for (const [i, path] of OBJECT_PATHS.entries()) {
       const body = Buffer.alloc(i % 10 === 0 ? 150_000 : 100, i);
-      succeeded(await site.s3('PUT', `/files/${i}-${'x'.repeat(100)}`, { body }));
+      succeeded(await site.s3('PUT', path, { body }));
     }
     await site.operator('PruneBackup');
     await estate.add('second');

@@ -7,6 +7,7 @@ import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { seeded } from '../../support/random.ts';
 import { folderOnly } from '../../support/server.ts';
 import { ROW_INDEX } from '../../support/sqlite-pages.ts';
+import { requireIncompleteListingsOnRequest, requireNoClaimOfAbsence } from './corrupt-answers.ts';
 import { recover } from './estate.ts';
 import type { Layout, PageFault } from './page-faults.ts';
 import { PageRounds } from './page-rounds.ts';
@@ -71,6 +72,14 @@ describe('a corrupt database', folderOnly, () => {
         path('data'),
       ]);
       assert.match(stdout, /backup keeps deleted keys/, stderr);
+    });
+    assert.equal(result, 'restored');
+  });
+
+  test('S3 does not claim that hidden objects are absent, unless the operator allows incomplete listings', async () => {
+    const result = await rounds.play(hideObjects, random, async () => {
+      await requireNoClaimOfAbsence(rounds.site);
+      await requireIncompleteListingsOnRequest(rounds.site);
     });
     assert.equal(result, 'restored');
   });

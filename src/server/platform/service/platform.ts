@@ -66,6 +66,8 @@ export interface SharedPlatform {
   readonly tree: LogTree;
   /** Whether this node refuses rows of an account, because they contradict the audit log. */
   readonly hasRefusedRows: (account: string) => Promise<boolean>;
+  /** Whether the database is known to be corrupt, so that a read may miss rows without an error. */
+  readonly isDatabaseCorrupt: () => boolean;
   /** The settings. A reload of the configuration replaces `current`. */
   readonly live: { readonly current: ServiceSettings };
   /**

@@ -26,6 +26,7 @@ import { checkAcl } from './model/buckets/acl.ts';
 import { isBlocked, policyReach } from './model/buckets/public-access.ts';
 import { isPublicObject } from './model/buckets/public-object.ts';
 import { customerKeyReply } from './model/customer-key.ts';
+import { reportsAbsence } from './model/database-corruption.ts';
 import type { EarlyReply } from './model/early-reply.ts';
 import { chooseEncryption, encryptionReply } from './model/encryption.ts';
 import { findUpload } from './model/multipart/uploads.ts';
@@ -190,7 +191,7 @@ function behaviourOf(
           targets: [read, ...needed, ...(stated instanceof Promise ? await stated : stated)],
         };
       }
-      const from = await requireBucket({ anyRegion: true }, source, call as S3Call, s3);
+      const from = await requireBucket({ ...row, anyRegion: true }, source, call as S3Call, s3);
       const read = objectArn(source.bucket, source.key);
       call.record.resources.push(read);
       const reads = source.version === undefined ? 's3:GetObject' : 's3:GetObjectVersion';
@@ -215,6 +216,7 @@ function behaviourOf(
     },
     async run({ bucket: name, key, request, input, customerKeys, early }, call, resolved) {
       const { s3 } = resolved;
+      if (resolved.missing !== undefined || row.needsAllRows) s3.corruption.check(row, call.caller);
       // The read was not authorised, so it must fail even if the object has been created since.
       if (resolved.missing !== undefined) throw resolved.missing;
       const { account = call.caller.account } = resolved.bucket?.value ?? {};
@@ -229,6 +231,7 @@ function behaviourOf(
         answer = await row.run(input, { name, key, early, ...resolved }, withKeys, s3);
       } catch (error) {
         await checkMayKnow(error, row.source?.(input)?.key ?? key, resolved, withKeys, s3);
+        if (reportsAbsence(error)) s3.corruption.check(row, call.caller);
         // Tagging operations treat a current delete marker as if the request had specified its version id.
         if (error instanceof DeletedKey && row.marker?.[0] === 'tagging')
           throw deleteMarkerNotAllowed(error.marker.version, error.marker.modified);
@@ -391,16 +394,19 @@ const isRefusal = (error: unknown): error is ServiceError =>
  * Region.
  */
 async function requireBucket(
-  { anyRegion }: Pick<S3Operation, 'anyRegion'>,
+  row: Pick<S3Operation, 'anyRegion' | 'readOnly'>,
   { bucket: name, owner }: Pick<S3Input, 'bucket' | 'owner'>,
   call: S3Call,
-  { rows }: { readonly rows: PinnedRows },
+  { rows, corruption }: Pick<S3, 'corruption'> & { readonly rows: PinnedRows },
 ): Promise<StoredBucket> {
   const bucket = await getBucket(rows, name);
-  if (bucket === undefined) throw noSuchBucket(name);
+  if (bucket === undefined) {
+    corruption.check(row, call.caller);
+    throw noSuchBucket(name);
+  }
   const { account, region } = bucket.value;
   if (owner !== undefined && owner !== account) throw accessDenied('Access Denied');
-  if (region !== call.region && !anyRegion) throw wrongRegion(call.region, region);
+  if (region !== call.region && !row.anyRegion) throw wrongRegion(call.region, region);
   rows.pin(bucket);
   return bucket;
 }

@@ -20,6 +20,7 @@ import { PLACEHOLDER_REGIONS } from './model/names.ts';
 import { bucketsByAccount, bucketTable, objectTable } from './model/rows.ts';
 import { versionTable } from './model/versions/version-rows.ts';
 import { operationTable } from './operation-table.ts';
+import { allowIncompleteListings } from './operator/allow-incomplete-listings.ts';
 import { claimStorage } from './operator/claim-storage.ts';
 import { s3Problems } from './problems.ts';
 import { bucketKeyRenewer, rootRenewer } from './renewal.ts';
@@ -30,7 +31,8 @@ import { content, startS3 } from './start.ts';
 /** Requests signed for a placeholder Region, such as `auto`, count as signed for the default Region. */
 const regionNames = new Map(PLACEHOLDER_REGIONS.map((name) => [name, HOME_REGION]));
 
-const operatorOperations = ({ bucketMaintenance }: Awaited<ReturnType<typeof startS3>>) => [
+const operatorOperations = ({ s3, bucketMaintenance }: Awaited<ReturnType<typeof startS3>>) => [
+  allowIncompleteListings(s3.corruption),
   claimStorage(bucketMaintenance),
 ];
 

@@ -48,6 +48,11 @@ export interface S3Operation<Input = unknown> {
   /** Returns further actions for which the caller needs permission. */
   alsoNeeds?(input: Input): readonly S3Action[];
   readonly readOnly: boolean;
+  /**
+   * Set if the result is correct only if a scan finds every row, as for a listing. The operation is refused
+   * while the database is corrupt (model/database-corruption.ts).
+   */
+  readonly needsAllRows?: true;
   /** Set if the operation creates the bucket, which therefore need not exist. */
   readonly createsBucket?: true;
   /** Set if the request may be signed for a Region other than the bucket's. */

@@ -22,6 +22,7 @@ import { AlteredObject } from './envelope/object-errors.ts';
 import { ObjectKeys } from './envelope/object-keys.ts';
 import { S3Roots } from './envelope/s3-root.ts';
 import { throwTranslated, translateKmsErrors } from './kms-errors.ts';
+import { DatabaseCorruption } from './model/database-corruption.ts';
 import { startLifecycleRunner } from './model/lifecycle/lifecycle-runner.ts';
 import { startUploadExpiry } from './model/multipart/abandoned-uploads.ts';
 import { partTable } from './model/multipart/upload-rows.ts';
@@ -98,9 +99,11 @@ export async function startS3(platform: Platform) {
     throw new Error('no bucket key opens the part list');
   };
   startCleanup(reclaimer, async (content) => (await partsOf(content)).map(({ generation }) => generation));
+  const corruption = new DatabaseCorruption(platform.isDatabaseCorrupt);
   // Timers may delete data only if the clock is trusted, and the database is known not to be behind its
-  // backup.
-  const mayDestroy = async (now: number) => (await guard.mayDestroy(now)) && isCompared();
+  // backup. They also pause while it is corrupt, because lifecycle rules depend on which versions exist.
+  const mayDestroy = async (now: number) =>
+    !corruption.isKnown() && (await guard.mayDestroy(now)) && isCompared();
   platform.whileLeading(() =>
     startUploadExpiry({
       rows,
@@ -155,6 +158,7 @@ export async function startS3(platform: Platform) {
     partLists: new LruCache({ bytes: 16 * MIB, sizeOf: ({ parts }) => parts.length * PART_BYTES }),
     reclaimer,
     reportDamage: (read) => void failedReads.emit('damage', read),
+    corruption,
     backupSpace: platform.backup.space,
     ledger: platform.ledger,
     catchUp: peers?.catchUp,

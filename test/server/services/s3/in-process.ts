@@ -15,6 +15,7 @@ import { folderStore } from '../../../../src/server/services/s3/content/folder-s
 import { Packs } from '../../../../src/server/services/s3/content/packs.ts';
 import { ObjectKeys } from '../../../../src/server/services/s3/envelope/object-keys.ts';
 import { S3Roots } from '../../../../src/server/services/s3/envelope/s3-root.ts';
+import { DatabaseCorruption } from '../../../../src/server/services/s3/model/database-corruption.ts';
 import type { S3 } from '../../../../src/server/services/s3/model/s3.ts';
 import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
 import type { S3Answer } from '../../../../src/server/services/s3/operation.ts';
@@ -63,6 +64,7 @@ export const shared: S3 = {
   authorizer: { authorize: (_call: unknown, _target: { readonly action: string }): void => undefined },
   keys: new ObjectKeys(roots, dataKeys),
   content: folderStore(files, packs, threads),
+  corruption: new DatabaseCorruption(() => false),
   reportDamage: () => undefined,
   partLists: new LruCache({ bytes: MIB, sizeOf: () => 1 }),
   disk: { problem: undefined, reserve: async () => reservation },

@@ -10,7 +10,8 @@ import { fileNeedsOneServer } from '../../../support/one-server.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
 import { readCredentials } from '../../../system/clients/environment.ts';
 import { pattern } from './object-file.ts';
-import { s3Caller } from './s3-raw.ts';
+import { PausedUploads, postForm, uploadKinds } from './paused-uploads.ts';
+import { expectPut, s3Caller } from './s3-raw.ts';
 
 await fileNeedsOneServer("measures the memory of the server's front");
 const MIB = 1024 * 1024;
@@ -124,4 +125,32 @@ test('clients that stop reading cost little memory, and others are still served'
   } finally {
     for (const response of responses) response.destroy();
   }
+});
+
+test('uploads of every kind that pause cost little memory, and their account can still upload', {
+  skip: process.platform !== 'linux',
+}, async () => {
+  const OF_EACH_KIND = 80;
+  const s3 = s3Caller(server);
+  await s3('PUT', '/paused');
+  using paused = new PausedUploads(server);
+  const kinds = Object.values(await uploadKinds(server, 'paused'));
+  for (let i = 0; i < OF_EACH_KIND; i++) await Promise.all(kinds.map((kind) => paused.connect(kind)));
+  // At full speed, each of these uploads would hold 1 MiB or more.
+  const grown = await paused.send(1.25 * MIB);
+  assert.ok(grown < 256, `grew by ${Math.round(grown)} MiB`);
+  assert.deepEqual(paused.ended, []);
+
+  // The sizes are around the limit of a pack, at the end of a chunk, and large enough for a worker thread.
+  for (const size of [0, 100, 65_000, 65_536, 65_537, 131_072, 2 * MIB + 1])
+    for (const encryption of ['AES256', 'aws:kms:dsse']) {
+      const body = pattern(size);
+      const headers = { 'x-amz-server-side-encryption': encryption };
+      await expectPut(s3, '/paused/other', body, headers);
+      await expectPut(s3, '/paused/copy', '', { ...headers, 'x-amz-copy-source': '/paused/other' });
+      assert.ok((await s3('GET', '/paused/copy')).bytes.equals(body), `${size} bytes, ${encryption}`);
+    }
+  const file = pattern(300_000);
+  assert.equal((await postForm(server, 'paused', file)).status, 204);
+  assert.ok((await s3('GET', '/paused/paused')).bytes.equals(file));
 });

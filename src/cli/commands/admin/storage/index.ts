@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { registerAllowIncompleteListings } from './allow-incomplete-listings.ts';
 import { registerErase } from './erase.ts';
 import { registerLimit } from './limit.ts';
 import { registerUsage } from './usage.ts';
@@ -11,4 +12,5 @@ export function registerStorage(program: Command): void {
   registerUsage(storage);
   registerLimit(storage);
   registerErase(storage);
+  registerAllowIncompleteListings(storage);
 }

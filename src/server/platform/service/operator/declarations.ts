@@ -78,6 +78,7 @@ export const declarations = {
   AcknowledgeRepairs: { reveals: 'server', writes: 'server' },
   AddExportReceipt: { reveals: 'inventory', writes: 'account' },
   AddSealSlot: { reveals: 'server', writes: 'safeguards', action: 'seal' },
+  AllowIncompleteListings: { reveals: 'server', writes: 'server' },
   AnnounceRootRecipient: { reveals: 'inventory', writes: 'access', action: 'credentials' },
   ApproveSettings: { reveals: 'server', writes: 'safeguards', action: 'settings' },
   AskCustody: { reveals: 'inventory', writes: 'nothing' },

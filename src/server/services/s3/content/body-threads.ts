@@ -73,9 +73,12 @@ export class BodyThreads {
   readonly #threads: BodyThread[] = [];
   readonly #max = Math.min(availableParallelism(), THREADS_MAX);
 
-  /** Returns a writer for a body of about `length` bytes. A small body stays on the calling thread. */
+  /**
+   * Returns a writer for a body of about `length` bytes. A small body stays on the calling thread. So does an
+   * unbuffered one, because it has no memory for slots.
+   */
   writerFor(length: number, options: BodyWriterOptions, to: Destination): BodyWriter {
-    if (length >= LARGE) return this.create(options, to);
+    if (length >= LARGE && options.unbuffered === undefined) return this.create(options, to);
     return createBodyWriter(options, typeof to === 'string' ? new FileSink(to) : to);
   }
 

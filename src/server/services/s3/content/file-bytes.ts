@@ -11,8 +11,8 @@ import { altered, missing } from '../envelope/object-errors.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
 import type { SealedBytes, Sink, Source } from '../envelope/sealed-bytes.ts';
 
-/** A background sync starts after this many writes, so that the final sync is short. */
-const SYNC_EVERY = 16;
+/** A background sync starts after this many bytes, so that the final sync is short. */
+const SYNC_BYTES = 16 * 1024 * 1024;
 const FILE_MODE = 0o600;
 
 /**
@@ -123,8 +123,9 @@ function fillFrom(readPart: Read, fileSize: number): Source['fill'] {
 export class FileSink implements Sink {
   readonly #path: string;
   #file: FileHandle | undefined;
-  #writes = 0;
   #size = 0;
+  /** The size of the file when the last background sync started. */
+  #syncedSize = 0;
   #syncing: Promise<void> | undefined;
 
   constructor(path: string) {
@@ -133,8 +134,7 @@ export class FileSink implements Sink {
 
   async write(...parts: Uint8Array[]): Promise<void> {
     this.#file ??= await open(this.#path, 'wx', FILE_MODE);
-    this.#writes += 1;
-    if (this.#writes % SYNC_EVERY === 0) await this.#startSync(this.#file);
+    if (this.#size - this.#syncedSize >= SYNC_BYTES) await this.#startSync(this.#file);
     const length = parts.reduce((sum, part) => sum + part.length, 0);
     const { bytesWritten } = await this.#file.writev(parts, this.#size);
     // On an almost full disk, a write stores only some of the bytes and reports no error.
@@ -159,6 +159,7 @@ export class FileSink implements Sink {
   /** Starts to write the data so far to the disk, while more arrives. Only one such sync runs at a time. */
   async #startSync(file: FileHandle): Promise<void> {
     await this.#syncing;
+    this.#syncedSize = this.#size;
     this.#syncing = file.datasync();
     this.#syncing.catch(() => undefined);
   }

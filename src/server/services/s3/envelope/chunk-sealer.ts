@@ -3,8 +3,10 @@
  * Vizar 2015, "Online Authenticated-Encryption and its Nonce-Reuse Misuse-Resistance", section 7).
  *
  * Plaintext may arrive in pieces of any size. The nonce marks the last chunk, so a chunk is encrypted only
- * once it is known whether more data follows.
+ * once it is known whether more data follows: either from the next piece, or from the stream's length.
  */
+import type { CipherGCM } from 'node:crypto';
+import { gcmCipher } from '../../../../base/crypto/gcm.ts';
 import { sealChunk } from './gcm.ts';
 import { CHUNK_SIZE, chunkNonce } from './layout.ts';
 
@@ -15,7 +17,19 @@ const SMALL = 8 * 1024;
  * Encrypts one stream. Nonces count from zero, so the key MUST NOT be used for another stream. Its methods
  * return the next encrypted ("sealed") bytes as new buffers, which the caller owns.
  */
-export class ChunkSealer {
+export interface Sealer {
+  /** Adds plaintext, and keeps no reference to the piece. */
+  push(piece: Buffer): Buffer[];
+  /** Ends the stream. */
+  finish(): Buffer[];
+}
+
+/** Returns a sealer. If it gets the exact length of the plaintext, it is slower but buffers nothing. */
+export const createSealer = (key: Uint8Array, exactLength: number | undefined): Sealer =>
+  exactLength === undefined ? new ChunkSealer(key) : new PieceSealer(key, exactLength);
+
+/** Collects the plaintext of each chunk, and encrypts it in one step. */
+export class ChunkSealer implements Sealer {
   readonly #key: Uint8Array;
   /** Its first `#size` bytes are the plaintext of the next chunk. */
   #pending = Buffer.allocUnsafe(SMALL);
@@ -26,7 +40,7 @@ export class ChunkSealer {
     this.#key = key;
   }
 
-  /** Returns the chunks that the piece completes. It keeps no reference to the piece. */
+  /** Returns the chunks that the piece completes. */
   push(piece: Buffer): Buffer[] {
     const sealed: Buffer[] = [];
     for (let at = 0; at < piece.length; ) {
@@ -64,5 +78,56 @@ export class ChunkSealer {
     const nonce = chunkNonce(this.#index, last);
     this.#index += 1;
     return sealChunk(this.#key, nonce, chunk);
+  }
+}
+
+/**
+ * Encrypts each piece at once, and produces the same bytes as ChunkSealer. Its methods throw RangeError if the
+ * stream has another length than announced, so the last chunk of such a stream never gets a tag.
+ */
+class PieceSealer implements Sealer {
+  readonly #key: Uint8Array;
+  readonly #length: number;
+  /** The number of bytes of plaintext so far. */
+  #size = 0;
+  /** Encrypts the current chunk. */
+  #cipher: CipherGCM;
+
+  constructor(key: Uint8Array, length: number) {
+    this.#key = key;
+    this.#length = length;
+    this.#cipher = this.#beginChunk();
+  }
+
+  push(piece: Buffer): Buffer[] {
+    if (this.#size + piece.length > this.#length) throw new RangeError('the stream is longer than announced');
+    const sealed: Buffer[] = [];
+    for (let at = 0; at < piece.length; ) {
+      const part = piece.subarray(at, at + CHUNK_SIZE - (this.#size % CHUNK_SIZE));
+      sealed.push(this.#cipher.update(part));
+      at += part.length;
+      this.#size += part.length;
+      if (this.#size % CHUNK_SIZE === 0 && this.#size < this.#length) {
+        sealed.push(this.#endChunk());
+        this.#cipher = this.#beginChunk();
+      }
+    }
+    return sealed;
+  }
+
+  finish(): Buffer[] {
+    if (this.#size < this.#length) throw new RangeError('the stream is shorter than announced');
+    return [this.#endChunk()];
+  }
+
+  #beginChunk(): CipherGCM {
+    const isLast = this.#size + CHUNK_SIZE >= this.#length;
+    return gcmCipher(this.#key, chunkNonce(this.#size / CHUNK_SIZE, isLast));
+  }
+
+  /** Returns the chunk's tag. */
+  #endChunk(): Buffer {
+    this.#cipher.final();
+    return this.#cipher.getAuthTag();
   }
 }

@@ -8,8 +8,8 @@ import { Gmac } from '../../../../base/crypto/gcm.ts';
 import { randomBytes } from '../../../../base/crypto/random.ts';
 import { release } from '../../../../base/release-buffer.ts';
 import type { ObjectBinding } from './binding.ts';
-import { ChunkSealer } from './chunk-sealer.ts';
-import { CHUNK_SIZE, encodeHeader, SALT_SIZE } from './layout.ts';
+import { createSealer, type Sealer } from './chunk-sealer.ts';
+import { encodeHeader, MANIFEST_MAX, SALT_SIZE } from './layout.ts';
 import { encodeManifest, type Manifest } from './manifest.ts';
 import type { ObjectKey } from './object-key.ts';
 import { PACKED_MAX } from './pack-location.ts';
@@ -43,14 +43,25 @@ export const endStream = (
 export interface SealedFileOptions extends StreamStart {
   /** Whether to write a file even if the object is small enough for a pack. */
   readonly ownFile: boolean;
+  /** Set to save memory by writing all ciphertext at once, instead of collecting a batch. */
+  readonly unbuffered?: Unbuffered | undefined;
+}
+
+export interface Unbuffered {
+  /**
+   * The length of the plaintext in bytes. It MUST be undefined for an object that may fit in a pack. Without
+   * the length, up to one chunk stays in memory.
+   */
+  readonly exactLength: number | undefined;
 }
 
 /** Encrypts plaintext into a sink. It fills one batch while it writes another, which bounds its memory. */
 export class SealedFile {
   readonly #sink: Sink;
   readonly #ownFile: boolean;
+  readonly #unbuffered: Unbuffered | undefined;
   readonly #streamKey: Uint8Array;
-  readonly #sealer: ChunkSealer;
+  readonly #sealer: Sealer;
   readonly #gmac = new Gmac();
   /** The next batch. The sink gets the buffers that the cipher returned, without a copy. */
   readonly #ready: Uint8Array[] = [];
@@ -58,11 +69,12 @@ export class SealedFile {
   /** The write of the previous batch. */
   #writing: Promise<void> | undefined;
 
-  constructor({ ownFile, header, streamKey }: SealedFileOptions, sink: Sink) {
+  constructor({ ownFile, unbuffered, header, streamKey }: SealedFileOptions, sink: Sink) {
     this.#sink = sink;
     this.#ownFile = ownFile;
+    this.#unbuffered = unbuffered;
     this.#streamKey = streamKey;
-    this.#sealer = new ChunkSealer(streamKey);
+    this.#sealer = createSealer(streamKey, unbuffered?.exactLength);
     this.#add([header]);
   }
 
@@ -71,7 +83,9 @@ export class SealedFile {
    * await it before the next call.
    */
   write(piece: Buffer): Promise<void> | undefined {
-    this.#add(this.#sealer.push(piece));
+    const sealed = this.#sealer.push(piece);
+    this.#add(sealed);
+    if (this.#unbuffered && sealed.length > 0) return this.#flush().then(() => this.#writing);
     return this.#readyBytes >= BATCH ? this.#flush() : undefined;
   }
 
@@ -120,8 +134,8 @@ export class SealedFile {
     for (const part of batch) this.#gmac.update(part);
     await this.#writing;
     this.#writing = this.#sink.write(...batch).then(() => {
-      // Free only the chunks. The header and the manifest belong to the caller, and are always smaller.
-      for (const part of batch) if (part.length === CHUNK_SIZE) release(part);
+      // Free only ciphertext. The header and the manifest belong to the caller, and are never this large.
+      for (const part of batch) if (part.length > MANIFEST_MAX) release(part);
     });
     // The next flush, `finish` or `abort` awaits the write.
     this.#writing.catch(() => undefined);

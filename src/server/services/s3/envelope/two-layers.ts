@@ -3,7 +3,7 @@
  * the outer layer is a complete encrypted object (docs/internals/formats/stored-object.md, "Two layers").
  */
 import type { ObjectBinding } from './binding.ts';
-import { ChunkSealer } from './chunk-sealer.ts';
+import { createSealer } from './chunk-sealer.ts';
 import { MANIFEST_MAX, manifestOffset } from './layout.ts';
 import type { Manifest } from './manifest.ts';
 import type { ObjectKey } from './object-key.ts';
@@ -33,16 +33,17 @@ export function parseEnd(end: Buffer): Buffer | undefined {
 
 /**
  * Yields the encrypted inner object in buffers that the caller owns. `finish` is called once, after the last
- * byte, with the size of the plaintext.
+ * byte, with the size of the plaintext. For `exactLength`, see `createSealer`.
  */
 export async function* sealInner(
   plaintext: AsyncIterable<Buffer>,
   key: ObjectKey,
   binding: ObjectBinding,
   finish: (size: number) => Manifest,
+  exactLength?: number,
 ): AsyncGenerator<Buffer> {
   const stream = startStream(key);
-  const sealer = new ChunkSealer(stream.streamKey);
+  const sealer = createSealer(stream.streamKey, exactLength);
   try {
     yield Buffer.from(stream.header);
     let size = 0;

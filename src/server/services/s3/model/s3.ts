@@ -15,6 +15,7 @@ import type { DiskReserve } from '../content/disk-reserve.ts';
 import type { ContentStore } from '../content/store.ts';
 import type { ObjectKeys } from '../envelope/object-keys.ts';
 import type { PartList } from '../envelope/part-list.ts';
+import type { DatabaseCorruption } from './database-corruption.ts';
 import type { EarlyReply } from './early-reply.ts';
 import type { S3Action } from './effects.ts';
 import type { EncryptionChoice } from './encryption-choice.ts';
@@ -64,6 +65,8 @@ export interface S3 {
   readonly reclaimer: StorageReclaimer;
   /** Reports a failed read, so that the file is checked and repaired in the background. */
   readonly reportDamage: (read: FailedRead) => void;
+  /** Refuses requests that rely on the absence of rows, while the database is known to be corrupt. */
+  readonly corruption: DatabaseCorruption;
   /** Tracks the free space of the backup repository. */
   readonly backupSpace: BackupSpace;
   /** Reserves space against an account's storage limit. */

@@ -16,6 +16,7 @@ export const deleteBucket = operation('DeleteBucket', {
   method: 'DELETE',
   on: 'bucket',
   readOnly: false,
+  needsAllRows: true,
   decode: () => null,
   async run(_, { name, bucket: found }, call, { rows, keys, content, reclaimer }) {
     const bucket = assertDefined(found, 'bucket');

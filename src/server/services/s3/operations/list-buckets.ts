@@ -27,6 +27,7 @@ export const listBuckets = operation<Input>('ListBuckets', {
   on: 'service',
   action: 's3:ListAllMyBuckets',
   readOnly: true,
+  needsAllRows: true,
   query: ['prefix', 'max-buckets', 'continuation-token', 'bucket-region'],
   decode: (request) => ({
     prefix: request.query.get('prefix') ?? '',

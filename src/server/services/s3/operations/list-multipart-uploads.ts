@@ -29,6 +29,7 @@ export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
   marker: ['uploads'],
   action: 's3:ListBucketMultipartUploads',
   readOnly: true,
+  needsAllRows: true,
   query: ['prefix', 'delimiter', 'encoding-type', 'max-uploads', 'key-marker', 'upload-id-marker'],
   decode: (request) => ({
     ...parseList(request, 'max-uploads'),

@@ -53,6 +53,7 @@ export const listObjectVersions = operation<Input>('ListObjectVersions', {
   marker: ['versions'],
   action: 's3:ListBucketVersions',
   readOnly: true,
+  needsAllRows: true,
   query: [...listParameters, 'key-marker', 'version-id-marker', SOURCE_PARAMETER],
   decode(request) {
     const keyMarker = textParameter(request, 'key-marker');

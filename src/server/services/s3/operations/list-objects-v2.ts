@@ -24,6 +24,7 @@ export const listObjectsV2 = operation<Input>('ListObjectsV2', {
   marker: ['list-type', '2'],
   action: 's3:ListBucket',
   readOnly: true,
+  needsAllRows: true,
   query: [...listParameters, 'continuation-token', 'start-after', 'fetch-owner'],
   decode: (request) => ({
     ...parseList(request),

@@ -20,6 +20,7 @@ export const listObjects = operation<Input>('ListObjects', {
   on: 'bucket',
   action: 's3:ListBucket',
   readOnly: true,
+  needsAllRows: true,
   query: [...listParameters, 'marker'],
   decode: (request) => ({ ...parseList(request), marker: textParameter(request, 'marker') }),
   audit: ({ prefix }) => ({ prefix }),

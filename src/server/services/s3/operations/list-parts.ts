@@ -35,6 +35,7 @@ export const listParts = operation<Input>('ListParts', {
   marker: ['uploadId'],
   action: 's3:ListMultipartUploadParts',
   readOnly: true,
+  needsAllRows: true,
   headers: customerKeyHeaders,
   query: ['max-parts', 'part-number-marker'],
   decode: (request) => ({

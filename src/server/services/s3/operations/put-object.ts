@@ -121,7 +121,7 @@ export const putObject = operation<Input>('PutObject', {
     }
     using claim = isBulk ? s3.backupSpace.claim() : undefined;
     const body = claim ? claimingBody(payload, claim) : payload;
-    const written = await writeObject({ payload: body, checks, ...choice }, key, bucket, call, s3);
+    const written = await writeObject({ payload: body, isForm, checks, ...choice }, key, bucket, call, s3);
     const { checksum } = written.manifest;
     const etag = etagOf(choice.encryption.algorithm, written.manifest);
     const head = { etag, ...kept, ...(asked.context && { context: asked.context }) };

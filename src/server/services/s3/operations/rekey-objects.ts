@@ -49,6 +49,7 @@ export const rekeyObjects = operation<Input>('RekeyObjects', {
   on: 'bucket',
   marker: ['rekey'],
   readOnly: false,
+  needsAllRows: true,
   isLong: true,
   runsOnce: true,
   query: ['key-id', 'prefix', 'exact', 'marker', 'estimate', 'despite-backup'],

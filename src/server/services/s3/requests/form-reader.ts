@@ -2,6 +2,7 @@
  * Parses multipart/form-data (RFC 7578) as S3 does: fields first, then a file. Anything after the file is
  * ignored.
  */
+import { release } from '../../../../base/release-buffer.ts';
 import { incompleteBody } from '../../../platform/api/rest-xml/error.ts';
 import { malformedForm, requestTimeout, tooManyFields } from '../errors.ts';
 
@@ -22,7 +23,6 @@ export const MAX_FIELDS_SIZE = 20 * 1024;
 const FIELDS_MS = 60_000;
 const LINE_END = Buffer.from('\r\n');
 const HEAD_END = Buffer.from('\r\n\r\n');
-const NOTHING = Buffer.alloc(0);
 
 /**
  * Buffers the fields and streams the file. The fields are read before authentication, so their size is
@@ -55,7 +55,10 @@ export class FormReader {
     return { fields, file: undefined };
   }
 
-  /** Yields the content of the file. The rest of the form is not read. */
+  /**
+   * Yields the content of the file, and frees each piece when the next is requested. The rest of the form is
+   * not read.
+   */
   async *content(): AsyncGenerator<Buffer> {
     for (;;) {
       const at = this.#buffered.indexOf(this.#delimiter);
@@ -63,7 +66,9 @@ export class FormReader {
       const end = at === -1 ? Math.max(0, this.#buffered.length - this.#delimiter.length + 1) : at;
       if (end > 0) yield this.#buffered.subarray(0, end);
       if (at !== -1) return;
-      this.#buffered = this.#buffered.subarray(end);
+      const consumed = this.#buffered;
+      this.#buffered = join(consumed.subarray(end));
+      release(consumed);
       if (!(await this.#receive())) throw incompleteBody();
     }
   }
@@ -105,10 +110,23 @@ export class FormReader {
   }
 
   async #receive(): Promise<boolean> {
-    const { done, value = NOTHING } = await this.#chunks.next();
-    this.#buffered = this.#buffered.length === 0 ? value : Buffer.concat([this.#buffered, value]);
-    return done !== true;
+    const { done, value } = await this.#chunks.next();
+    if (done) return false;
+    this.#buffered = join(this.#buffered, value);
+    release(value);
+    return true;
   }
+}
+
+/**
+ * Copies the parts into a buffer that can be freed. `Buffer.concat` may use Node's pool, and a paused upload
+ * would then keep a whole slab of that pool in memory.
+ */
+function join(...parts: readonly Buffer[]): Buffer {
+  const joined = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const part of parts) at += part.copy(joined, at);
+  return joined;
 }
 
 const DISPOSITION = /^content-disposition:\s*form-data\s*(;.*)$/im;

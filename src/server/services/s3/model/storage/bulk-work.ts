@@ -7,7 +7,7 @@ import { BACKUP_NOT_READY, BULK_HEADER, backupBytesOf } from '../../../../../bas
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import type { BulkClaim } from '../../../../platform/service/platform.ts';
 import type { SupportedHeaders } from '../s3.ts';
-import type { Body } from './write.ts';
+import { type Body, withPieces } from './write.ts';
 
 export const bulkHeaders: SupportedHeaders = { [BULK_HEADER]: ['true'] };
 
@@ -43,14 +43,8 @@ const STEP_BYTES = 1024 ** 2;
  * does not fit. The first check happens on the first read, after the account's storage limit was checked. A
  * client therefore cannot probe the backup's free space with sizes beyond its own limit.
  */
-export const claimingBody = (body: Body, claim: BulkClaim): Body => ({
-  get length() {
-    return body.length;
-  },
-  get trailers() {
-    return body.trailers;
-  },
-  async *[Symbol.asyncIterator]() {
+export const claimingBody = (body: Body, claim: BulkClaim): Body =>
+  withPieces(body, async function* () {
     let unclaimed = backupBytesOf(body.length);
     // The bytes that are claimed, but have not been read yet.
     let ahead = 0;
@@ -66,5 +60,4 @@ export const claimingBody = (body: Body, claim: BulkClaim): Body => ({
       while (ahead < 0 && unclaimed > 0) claimStep();
       yield piece;
     }
-  },
-});
+  });

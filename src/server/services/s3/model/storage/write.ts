@@ -20,13 +20,15 @@ import {
 } from '../../content/digests.ts';
 import type { Packed } from '../../content/packs.ts';
 import type { ContentWriter } from '../../content/store.ts';
+import { countUpload, inTurns } from '../../content/upload-memory.ts';
 import type { ObjectBinding } from '../../envelope/binding.ts';
 import type { Content, Range } from '../../envelope/content.ts';
 import type { Checksum, Manifest } from '../../envelope/manifest.ts';
 import { ObjectKey } from '../../envelope/object-key.ts';
 import { opaqueEtag, type Wrap, wrapByCustomer } from '../../envelope/object-keys.ts';
 import { PACKED_MAX } from '../../envelope/pack-location.ts';
-import { endStream, startStream } from '../../envelope/sealed-file.ts';
+import { countDownload } from '../../envelope/read-buffers.ts';
+import { endStream, startStream, type Unbuffered } from '../../envelope/sealed-file.ts';
 import { innerSize, sealInner } from '../../envelope/two-layers.ts';
 import { type BodyChecks, checkDigests, digestsFor } from '../body-checksums.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
@@ -46,13 +48,28 @@ export const bodyOf = (content: Content, range: Range): Body => ({
   length: range.end - range.start,
   trailers: NO_TRAILERS,
   async *[Symbol.asyncIterator]() {
+    using _counted = countDownload(range.end - range.start);
     const whole = content.bytes(range);
     if (whole !== undefined) yield* whole;
     else for await (const batch of content.read(range)) yield* batch;
   },
 });
 
-export interface ContentToWrite extends EncryptionChoice {
+/**
+ * Returns a body that is read through `pieces`. The length of a form's file and the trailers are known only
+ * at the end, so they are getters.
+ */
+export const withPieces = (body: Body, pieces: () => AsyncIterator<Buffer>): Body => ({
+  get length() {
+    return body.length;
+  },
+  get trailers() {
+    return body.trailers;
+  },
+  [Symbol.asyncIterator]: pieces,
+});
+
+export interface ContentToWrite extends EncryptionChoice, Pick<BodyToSeal, 'isForm'> {
   readonly payload: Body;
   readonly checks: BodyChecks;
   /** The checksum to compute if the client sent none. Defaults to DEFAULT_ALGORITHM. */
@@ -94,7 +111,7 @@ export const etagOf = (algorithm: ObjectEncryption['algorithm'], { md5 }: Pick<M
  * durable or queued for a pack. On failure, nothing is left on disk.
  */
 export async function writeObject(
-  { payload, checks, checksum = DEFAULT_ALGORITHM, beforeLargeBody, ...how }: ContentToWrite,
+  { payload, isForm, checks, checksum = DEFAULT_ALGORITHM, beforeLargeBody, ...how }: ContentToWrite,
   key: string,
   bucket: StoredBucket,
   call: S3Call,
@@ -110,7 +127,8 @@ export async function writeObject(
     const wanted = checks.checksum?.algorithm ?? checksum;
     const digests = digestsFor(checks, how.encryption.algorithm === 'AES256', wanted);
     const place = { generation, binding: bindingOf(bucket.id, key, generation) };
-    const sealed = await writeSealed({ payload, checks, digests, reservation, ...place }, objectKey, s3);
+    const body = { payload, isForm, checks, digests, reservation, ...place };
+    const sealed = await writeSealed(body, objectKey, s3);
     reserved.defer(() => s3.backupSpace.count(backupBytesOf(sealed.manifest.size)));
     return { ...sealed, wrap, reserved: reserved.move() };
   } finally {
@@ -207,6 +225,8 @@ export async function wrapUnderKms(
 
 export interface BodyToSeal {
   readonly payload: Body;
+  /** Whether the payload is the file of a form, whose length is only an upper bound until it has been read. */
+  readonly isForm?: boolean | undefined;
   readonly checks: BodyChecks;
   readonly digests: ReturnType<typeof digestsFor>;
   readonly generation: string;
@@ -223,11 +243,24 @@ export async function writeSealed(
   objectKey: ObjectKey,
   s3: Pick<S3, 'content'>,
 ): Promise<SealedContent> {
+  using memory = countUpload(body.payload.length);
+  const layer = memory.isUnbuffered ? withoutBuffers(body) : body;
   const { outer } = objectKey;
-  if (outer === undefined) return writeLayer(body, objectKey, s3);
-  const { inner, plaintext } = sealedBody(body, objectKey);
+  if (outer === undefined) return await writeLayer(layer, objectKey, s3);
+  const { inner, plaintext } = sealedBody(layer, objectKey);
   const sealed = await writeLayer(inner, outer, s3);
   return { ...sealed, ...(await plaintext) };
+}
+
+/** The input of one layer of encryption. */
+interface Layer extends BodyToSeal {
+  readonly unbuffered?: Unbuffered | undefined;
+}
+
+/** Returns the layer for an upload that exceeds its share of memory (../../content/upload-memory.ts). */
+function withoutBuffers({ payload, ...body }: BodyToSeal): Layer {
+  const exactLength = body.isForm || payload.length <= PACKED_MAX ? undefined : payload.length;
+  return { ...body, payload: withPieces(payload, () => inTurns(payload)), unbuffered: { exactLength } };
 }
 
 type PlaintextSummary = Pick<SealedContent, 'manifest' | 'checksums'>;
@@ -240,9 +273,9 @@ function describe(size: number, { md5, checksums }: BodyDigests): PlaintextSumma
 
 /** Returns the encrypted inner layer of a DSSE-KMS object, as the body for the outer layer. */
 function sealedBody(
-  { payload, checks, digests, reservation, ...place }: BodyToSeal,
+  { payload, checks, digests, reservation, unbuffered, ...place }: Layer,
   objectKey: ObjectKey,
-): { readonly inner: BodyToSeal; readonly plaintext: Promise<PlaintextSummary> } {
+): { readonly inner: Layer; readonly plaintext: Promise<PlaintextSummary> } {
   const digester = createBodyDigester(digests);
   const plaintext = Promise.withResolvers<PlaintextSummary>();
   async function* digested(): AsyncGenerator<Buffer> {
@@ -261,27 +294,30 @@ function sealedBody(
     plaintext.resolve(described);
     return described.manifest;
   };
+  const exactLength = unbuffered?.exactLength;
   const inner = {
     // This is a getter because the length of a form's file is known only after it has been read.
     get length() {
       return innerSize(payload.length);
     },
     trailers: payload.trailers,
-    [Symbol.asyncIterator]: () => sealInner(digested(), objectKey, place.binding, finish),
+    [Symbol.asyncIterator]: () => sealInner(digested(), objectKey, place.binding, finish, exactLength),
   };
+  const outer = unbuffered && { exactLength: exactLength && innerSize(exactLength) };
   return {
-    inner: { ...place, payload: inner, checks: {}, digests: digestsFor({}, false) },
+    inner: { ...place, payload: inner, checks: {}, digests: digestsFor({}, false), unbuffered: outer },
     plaintext: plaintext.promise,
   };
 }
 
 async function writeLayer(
-  { payload, checks, digests, generation, binding, reservation, ownFile = false }: BodyToSeal,
+  { payload, checks, digests, generation, binding, reservation, unbuffered, ownFile = false }: Layer,
   objectKey: ObjectKey,
   { content }: Pick<S3, 'content'>,
 ): Promise<SealedContent> {
   const stream = startStream(objectKey);
-  const writer = content.createWriter(generation, payload.length, { ownFile, ...stream, ...digests });
+  const options = { ownFile, unbuffered, ...stream, ...digests };
+  const writer = content.createWriter(generation, payload.length, options);
   try {
     const size = await writePayload(payload, writer, reservation);
     const computed = await writer.digests();

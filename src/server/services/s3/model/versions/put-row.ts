@@ -120,6 +120,9 @@ async function replaceRow(
     : {};
   const isUnconditional = (conditions.ifMatch ?? conditions.ifNoneMatch ?? sourceVersion) === undefined;
   const versions = await VersionChange.begin(bucket, key, s3.rows, isUnconditional);
+  // In a bucket with versioning, a write to a key that appears unused could replace a hidden version.
+  if (!isUnconditional || (bucket.value.versioning !== undefined && versions.current === undefined))
+    s3.corruption.checkWrite();
   await checkConditions(conditions, bucket, key, versions.current, s3);
   // As on S3, a write conflicts if the object has changed since the request began, even if its condition
   // holds now.

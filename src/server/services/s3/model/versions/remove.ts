@@ -65,6 +65,7 @@ export async function copyMarker(
   call: S3Call,
   s3: S3,
 ): Promise<Removed> {
+  s3.corruption.checkWrite();
   const versions = await VersionChange.begin(bucket, key, s3.rows);
   const { stated, change } = await prepareCopy(sourceVersion, { bucket, key, versions }, call.time, s3.rows);
   const made = { marker: true, modified: call.time, ...(await versions.nextName()), stated } as const;
@@ -90,6 +91,7 @@ export async function removeCopy(
   call: S3Call,
   s3: S3,
 ): Promise<Removed> {
+  s3.corruption.checkWrite();
   const versions = await VersionChange.begin(bucket, key, s3.rows);
   const found = await findVersion(bucket, key, version, s3.rows);
   if (found !== undefined) await versions.remove([found]);
@@ -147,6 +149,8 @@ async function removeVersions(
       version === undefined || change.discardsDamaged
         ? change.current
         : await findVersion(bucket, key, version, s3.rows);
+    // An object that appears absent may be hidden, and so may the version that would become current.
+    if (found === undefined || version !== undefined || isConditional(removal)) s3.corruption.checkWrite();
     bypasses ||= removal.bypasses === true;
     const error = await obstacleTo(removal, found, bucket, s3);
     if (error !== undefined) {
