@@ -81,7 +81,9 @@ export async function requireNoClaimOfAbsence(site: Site): Promise<void> {
   await site.kms('ListKeys');
 }
 
-/** Follows the advice of a refused listing, and asserts that it applies only to the reads of one access key. */
+/**
+ * Follows the advice of a refused listing, and asserts that it applies only to the reads of one access key.
+ */
 export async function requireIncompleteListingsOnRequest(site: Site): Promise<void> {
   const { s3, call } = site;
   const iam = async (name: string, input = {}) =>

@@ -19,7 +19,9 @@ async function* piecesOf(text: string, size: number): AsyncGenerator<Buffer> {
 async function read(text: string, size: number) {
   const reader = new FormReader(piecesOf(text, size), BOUNDARY);
   const found = await reader.readFields();
-  const content = Buffer.concat(await Array.fromAsync(reader.content())).toString();
+  const content = Buffer.concat(
+    await Array.fromAsync(reader.content(), (piece) => Buffer.from(piece)),
+  ).toString();
   return { ...found, content };
 }
 

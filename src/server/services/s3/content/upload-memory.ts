@@ -3,8 +3,8 @@
  *
  * Large buffers are fast, but a client that pauses in the middle of its body keeps them in use. When the
  * uploads of this process exceed the budget, the further uploads of a caller that uses more than its fair
- * share are *unbuffered*: each piece is encrypted and written before the next is read. They are slower, but they
- * are not refused, so a stranger with a presigned URL cannot stop the other uploads of that account.
+ * share are *unbuffered*: each piece is encrypted and written before the next is read. They are slower, but
+ * they are not refused, so a stranger with a presigned URL cannot stop the other uploads of that account.
  *
  * Unbuffered uploads also take turns. Otherwise, if hundreds received data at the same moment, each would
  * hold ciphertext that waits for the disk, and their encryption would occupy the event loop.

@@ -82,8 +82,8 @@ export class ChunkSealer implements Sealer {
 }
 
 /**
- * Encrypts each piece at once, and produces the same bytes as ChunkSealer. Its methods throw RangeError if the
- * stream has another length than announced, so the last chunk of such a stream never gets a tag.
+ * Encrypts each piece at once, and produces the same bytes as ChunkSealer. Its methods throw RangeError if
+ * the stream has another length than announced, so the last chunk of such a stream never gets a tag.
  */
 class PieceSealer implements Sealer {
   readonly #key: Uint8Array;

@@ -47,7 +47,9 @@ export class DatabaseCorruption {
     if (this.isKnown()) throw unavailable('The operator must restore it.');
   }
 
-  /** Like `checkWrite`, for an operation that may be read-only, and may then have the operator's exception. */
+  /**
+   * Like `checkWrite`, for an operation that may be read-only, and may then have the operator's exception.
+   */
   check({ readOnly }: { readonly readOnly: boolean }, { accessKeyId }: Caller): void {
     if (!this.isKnown()) {
       // The exception was made for a corruption that has ended, and must not apply to a later one.

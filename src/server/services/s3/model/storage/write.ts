@@ -225,7 +225,9 @@ export async function wrapUnderKms(
 
 export interface BodyToSeal {
   readonly payload: Body;
-  /** Whether the payload is the file of a form, whose length is only an upper bound until it has been read. */
+  /**
+   * Whether the payload is the file of a form, whose length is only an upper bound until it has been read.
+   */
   readonly isForm?: boolean | undefined;
   readonly checks: BodyChecks;
   readonly digests: ReturnType<typeof digestsFor>;
