@@ -35,6 +35,52 @@ const rules: readonly Rule[] = [
     catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],
   },
   {
+    name: 'private keys from outside are parsed by keys/algorithms/pkcs8.ts (docs/internals/untrusted-keys.md)',
+    pattern: /\bcreatePrivateKey\b|\bsubtle\.(?:importKey|unwrapKey)\b|\bparseKeyPair\b/,
+    allowed: [
+      'keys/algorithms/pkcs8.ts',
+      // They parse keys that the server has generated, or has stored in authenticated form.
+      'keys/engine/algorithms/key-pair.ts',
+      'keys/engine/algorithms/data-key-pair.ts',
+      'keys/engine/algorithms/import-key/generate.ts',
+      'keys/engine/lanes/slow.ts',
+      'keys/engine/log-key.ts',
+      'keys/hsm/files/objects.ts',
+      'keys/hsm/tls-identity.ts',
+      'keys/hsm/unlock/wraps.ts',
+      'server/operator/tls/local-authority.ts',
+      // It builds keys from numbers whose sizes it has checked.
+      'keys/hsm/objects/material.ts',
+    ],
+    catches: ['createPrivateKey(pem)', 'subtle.importKey(format, bytes)', 'parseKeyPair(der)'],
+  },
+  {
+    name: 'public keys and certificates from outside are parsed by base/crypto/untrusted.ts (docs/internals/untrusted-keys.md)',
+    // An argument with one of these names is a KeyObject, whose public half is derived without parsing.
+    pattern: /\bnew X509Certificate\b|\bcreatePublicKey\((?!(?:key|privateKey|ephemeral|cluster\.key)\))/,
+    allowed: [
+      'base/crypto/untrusted.ts',
+      // They build keys from numbers or points whose sizes are fixed or checked.
+      'base/crypto/ssh-signature.ts',
+      'base/tlog/note.ts',
+      'keys/hsm/objects/material.ts',
+      'keys/hsm/unlock/wraps.ts',
+      // It parses the HSM's own authenticated files.
+      'keys/hsm/files/objects.ts',
+      // They parse the settings and files of the operator, or of the user who runs a command.
+      'base/crypto/public-key.ts',
+      'base/files/trust/',
+      'cli/commands/doctor/access.ts',
+      'cli/commands/init/issuer-check.ts',
+      'cli/setup/',
+      'server/platform/service/issuer-route.ts',
+      'server/services/kms/attestation/recipients.ts',
+      'server/settings/',
+      'server/sign-in/discovery.ts',
+    ],
+    catches: ['new X509Certificate(pem)', 'createPublicKey({ key: der })', 'createPublicKey(pem)'],
+  },
+  {
     name: 'secret keys are wrapped in keys/engine/, keys/hsm/ and the volume host, for backups in a bucket, for a writer of the journal, and for a day of signatures in server/platform/auth/sigv4/',
     pattern: /\bcreateSecretKey\b/,
     allowed: [

@@ -13,19 +13,9 @@ import { sealToken } from '../../src/keys/engine/tokens.ts';
 import { importPkcs8 } from '../../src/keys/hsm/objects/material.ts';
 import { CKK } from '../../src/keys/pkcs11/constants.ts';
 import { keyBinding } from '../support/bindings.ts';
+import { bytesOf, der, integer } from '../support/hostile-keys.ts';
 import { localEngine } from '../support/local-engine.ts';
 
-const bytesOf = (value: bigint, size = Math.ceil(value.toString(16).length / 2)): Buffer =>
-  Buffer.from(value.toString(16).padStart(2 * size, '0'), 'hex');
-
-/** Encodes one DER value. Node would refuse to build some of these keys. */
-function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
-  const content = Buffer.concat(parts);
-  const size = bytesOf(BigInt(content.length));
-  const length = content.length < 128 ? size : [0x80 + size.length, ...size];
-  return Buffer.concat([Buffer.of(tag, ...length), content]);
-}
-const integer = (value: bigint): Buffer => der(0x02, bytesOf(value, (value.toString(2).length >> 3) + 1));
 const pkcs8 = (algorithm: string, ...members: readonly Buffer[]): Buffer =>
   der(0x30, integer(0n), der(0x30, Buffer.from(algorithm, 'hex')), der(0x04, der(0x30, ...members)));
 

@@ -1,6 +1,7 @@
 /** Encrypts key material for ImportKeyMaterial, on the client's side. */
-import { constants, createCipheriv, createPublicKey, publicEncrypt } from 'node:crypto';
+import { constants, createCipheriv, publicEncrypt } from 'node:crypto';
 import { randomBytes } from './random.ts';
+import { parsePublicKey } from './untrusted.ts';
 
 /** AES key wrap with padding (RFC 5649), and its fixed initial value. */
 const KEY_WRAP = 'id-aes256-wrap-pad';
@@ -12,7 +13,8 @@ const AES_KEY_SIZE = 32;
  * SubjectPublicKeyInfo in DER.
  */
 export function wrapMaterial(publicKey: Uint8Array, material: Buffer): Buffer {
-  const key = createPublicKey({ key: Buffer.from(publicKey), format: 'der', type: 'spki' });
+  const key = parsePublicKey(publicKey);
+  if (key === undefined) throw new Error('the wrapping key is not a supported public key');
   const aesKey = randomBytes(AES_KEY_SIZE);
   const cipher = createCipheriv(KEY_WRAP, aesKey, INITIAL_VALUE);
   const wrapped = Buffer.concat([cipher.update(material), cipher.final()]);

@@ -3,6 +3,7 @@
  * keys, and only public ones.
  */
 import { createPublicKey, type KeyObject, type webcrypto } from 'node:crypto';
+import { parsePublicKey } from './untrusted.ts';
 
 /**
  * Returns the SubjectPublicKeyInfo in DER (RFC 5280, section 4.1) of the public key or certificate in a PEM
@@ -17,7 +18,7 @@ export function spkiOfPem(pem: Buffer): Buffer {
 /** Returns a public key as a JSON Web Key, or undefined if it has no such form. */
 export function jwkOfSpki(spki: Buffer): webcrypto.JsonWebKey | undefined {
   try {
-    return createPublicKey({ key: spki, format: 'der', type: 'spki' }).export({ format: 'jwk' });
+    return parsePublicKey(spki)?.export({ format: 'jwk' });
   } catch {
     return undefined;
   }
@@ -32,12 +33,8 @@ const MAX_EXPONENT = 2n ** 32n;
  * 2048, 3072 or 4096 bits with an exponent above 1 and below 2^32.
  */
 export function recipientKey(spki: Uint8Array): KeyObject | undefined {
-  let key: KeyObject;
-  try {
-    key = createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
-  } catch {
-    return undefined;
-  }
+  const key = parsePublicKey(spki);
+  if (key === undefined) return undefined;
   const { modulusLength, publicExponent = MAX_EXPONENT } = key.asymmetricKeyDetails ?? {};
   const fits =
     RECIPIENT_SIZES.includes(modulusLength) && publicExponent > 1n && publicExponent < MAX_EXPONENT;
@@ -45,7 +42,8 @@ export function recipientKey(spki: Uint8Array): KeyObject | undefined {
 }
 
 /** Returns a public key in PEM. Throws if `spki` is not a SubjectPublicKeyInfo. */
-export const pemOfSpki = (spki: Uint8Array): string =>
-  createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' })
-    .export({ type: 'spki', format: 'pem' })
-    .toString();
+export function pemOfSpki(spki: Uint8Array): string {
+  const key = parsePublicKey(spki);
+  if (key === undefined) throw new Error('the public key is malformed, or of an unsupported kind');
+  return key.export({ type: 'spki', format: 'pem' }).toString();
+}

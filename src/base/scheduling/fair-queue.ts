@@ -5,6 +5,7 @@
  */
 import type { MaybePromise } from './maybe-promise.ts';
 import { accountOfParty } from './party.ts';
+import type { TimeShares } from './time-shares.ts';
 
 /** Holds the waiting items of each party in order of arrival, and serves the parties in turn. */
 export class RoundRobin<Item, Party = string> {
@@ -18,6 +19,11 @@ export class RoundRobin<Item, Party = string> {
 
   sizeOf(party: Party): number {
     return this.#waiting.get(party)?.length ?? 0;
+  }
+
+  /** Returns the parties that have items, in the order of their turns. */
+  parties(): Iterable<Party> {
+    return this.#waiting.keys();
   }
 
   add(party: Party, item: Item): void {
@@ -57,6 +63,11 @@ export interface PartyLimits {
   readonly slots?: number;
   /** A party with this many running or waiting tasks gets the error of `refusal` for the next one. */
   readonly open?: { readonly max: number; refusal(): Error };
+  /**
+   * If set, accounts get equal time instead of equal numbers of tasks. Use it if one worker runs the tasks,
+   * and their costs differ widely.
+   */
+  readonly byTime?: TimeShares;
 }
 
 /**
@@ -95,7 +106,8 @@ export class FairQueue {
   enter(party: string): MaybePromise<() => void> {
     const { open } = this.#perParty;
     if (open && this.#runningOf(party) + this.#waiting.sizeOf(party) >= open.max) throw open.refusal();
-    if (this.#free > 0 && this.#isReady(party)) return this.#occupy(party);
+    if (this.#free > 0 && this.#isReady(party) && this.#waiting.sizeOf(party) === 0)
+      return this.#occupy(party);
     return new Promise((resolve) => this.#waiting.add(party, () => resolve(this.#occupy(party))));
   }
 
@@ -103,18 +115,42 @@ export class FairQueue {
     return this.#running.get(accountOfParty(party)) ?? 0;
   }
 
-  readonly #isReady = (party: string): boolean =>
-    this.#runningOf(party) < (this.#perParty.slots ?? Number.POSITIVE_INFINITY);
+  readonly #isReady = (party: string): boolean => {
+    const { slots = Number.POSITIVE_INFINITY, byTime } = this.#perParty;
+    const running = this.#runningOf(party);
+    return running < slots && (byTime?.hasRoom(accountOfParty(party), running) ?? true);
+  };
+
+  /** Removes the waiting task that has the next turn, if any can begin. */
+  #takeNext(): (() => void) | undefined {
+    const { byTime } = this.#perParty;
+    if (byTime === undefined) return this.#waiting.take(this.#isReady);
+    const totalOf = (party: string): number => byTime.totalOf(accountOfParty(party));
+    let next: string | undefined;
+    for (const party of this.#waiting.parties())
+      if (this.#isReady(party) && (next === undefined || totalOf(party) < totalOf(next))) next = party;
+    return this.#waiting.take((party) => party === next);
+  }
+
+  #fillSlots(): void {
+    while (this.#free > 0) {
+      const begin = this.#takeNext();
+      if (begin === undefined) return;
+      begin();
+    }
+  }
 
   #occupy(party: string): () => void {
     const account = accountOfParty(party);
     this.#free -= 1;
     this.#running.set(account, this.#runningOf(party) + 1);
+    const charge = this.#perParty.byTime?.begin(account);
     return () => {
+      charge?.();
       this.#free += 1;
       this.#running.set(account, this.#runningOf(party) - 1);
       if (this.#runningOf(party) === 0) this.#running.delete(account);
-      this.#waiting.take(this.#isReady)?.();
+      this.#fillSlots();
     };
   }
 }

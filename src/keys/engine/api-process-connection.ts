@@ -52,8 +52,11 @@ export const helloHandler =
 /**
  * Serves one API process until the socket closes. The first request must be `hello`. Unexpected errors are
  * reported without their message, which could contain secrets.
+ *
+ * The fast lane answers the requests that arrive together in one batch. The slow lane sends each reply before
+ * it begins the next request, because the API process charges accounts for the time between replies.
  */
-export function serveApiProcess(socket: Socket, routes: Routes, log: Log): void {
+export function serveApiProcess(socket: Socket, routes: Routes, log: Log, lane: Lane = 'fast'): void {
   let greeted = false;
   let pendingRequests = 0;
 
@@ -98,6 +101,10 @@ export function serveApiProcess(socket: Socket, routes: Routes, log: Log): void 
       refuse(id, error);
     }
   };
+  const flushAndRun: typeof run = (id, route, request) => {
+    link.flush();
+    run(id, route, request);
+  };
   const frame = (id: number, code: number, body: Reader): void => {
     const route = routes[code];
     if (route === undefined) throw new FrameError('an unknown message');
@@ -105,7 +112,8 @@ export function serveApiProcess(socket: Socket, routes: Routes, log: Log): void 
     greeted = true;
     const request = route.request.read(body);
     body.end();
-    run(id, route, request);
+    if (lane === 'fast') run(id, route, request);
+    else setImmediate(flushAndRun, id, route, request);
   };
   const link = new FrameSocket(
     socket,

@@ -103,7 +103,7 @@ function startLane(name: Lane, seal: string | undefined): void {
     // The socket is missing if the other end was closed before it could be handed over.
     if (socket === undefined) return;
     if (type === 'peer') connectPeer(socket as Socket);
-    else serveApiProcess(socket as Socket, routes, log);
+    else serveApiProcess(socket as Socket, routes, log, name);
   });
   sendToSupervisor({ type: 'ready' });
 }

@@ -9,7 +9,8 @@
  * from the server's seal. The *superblock* is the store's unencrypted header.
  */
 
-import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
+import { createHash, type KeyObject } from 'node:crypto';
+import { parseX509 } from '../../base/crypto/untrusted.ts';
 import {
   type CertificateSubject,
   checkClusterCertificate,
@@ -226,8 +227,7 @@ export function joinCluster(
   draftShared(vault, changes);
   const cluster = vault.get('cluster', 'cluster');
   const approved = vault.get('member', ids.hsmId)?.identity;
-  const whole =
-    cluster !== undefined && new X509Certificate(keyCertificates(cluster)).checkPrivateKey(cluster.key);
+  const whole = cluster !== undefined && parseX509(keyCertificates(cluster))?.checkPrivateKey(cluster.key);
   if (
     !whole ||
     modes[cluster.mode] === undefined ||

@@ -3,7 +3,13 @@
  * HSM is"). A library encodes PKCS #10 and X.509; the signatures are ECDSA P-256 with SHA-256 (RFC 5758,
  * section 3.2).
  */
-import { createPublicKey, generateKeyPairSync, type KeyObject, sign, X509Certificate } from 'node:crypto';
+import {
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  sign,
+  type X509Certificate,
+} from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { CertificationRequest, CertificationRequestInfo } from '@peculiar/asn1-csr';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
@@ -25,6 +31,7 @@ import {
   pemOf,
   signStructure,
 } from '../../base/crypto/certificates.ts';
+import { parseX509 } from '../../base/crypto/untrusted.ts';
 import {
   type CertificateUse,
   type Certification,
@@ -134,8 +141,8 @@ function issueUnder(
   datesOf = issuer,
   uri?: string,
 ): string {
-  const { subject } = AsnConvert.parse(new X509Certificate(issuer).raw, Certificate).tbsCertificate;
-  const { validFrom, validTo } = new X509Certificate(datesOf);
+  const { subject } = AsnConvert.parse(parseCertificate(issuer).raw, Certificate).tbsCertificate;
+  const { validFrom, validTo } = parseCertificate(datesOf);
   return issueCertificate({
     spki: spkiOfKey(key),
     subject: name,
@@ -159,21 +166,16 @@ function alternativeName(uri: string): Extension {
 /** Throws `refused` unless the certificate matches the cluster's key and the trust anchor has signed it. */
 export function checkClusterCertificate(key: KeyObject, certificate: string, trustAnchor: string): void {
   const refuse = (message: string): HsmError => new HsmError('refused', message);
-  let cluster: X509Certificate;
-  let anchor: X509Certificate;
-  try {
-    cluster = new X509Certificate(certificate);
-    anchor = new X509Certificate(trustAnchor);
-  } catch {
-    throw refuse('a certificate cannot be read as PEM');
-  }
+  const cluster = parseX509(certificate);
+  const anchor = parseX509(trustAnchor);
+  if (cluster === undefined || anchor === undefined) throw refuse('a certificate cannot be read as PEM');
   if (!cluster.checkPrivateKey(key))
     throw refuse("the certificate does not belong to the cluster's signing request");
   const hsmKey = newKey();
   const subject = { clusterId: 'cluster', hsmId: 'hsm' };
   const example = hsmCertificate(hsmKey, subject, 'active', key, certificate);
   try {
-    checkChain([new X509Certificate(example)], cluster, anchor);
+    checkChain([parseCertificate(example)], cluster, anchor);
     requireUsableInTls(certificate, cluster);
   } catch (error) {
     throw refuse((error as Error).message);
@@ -214,7 +216,7 @@ function requireUsableInTls(first: string, cluster: X509Certificate): void {
   const key = newKey();
   // Neither check verifies the signature, so the example can sign itself.
   const example = hsmCertificate(key, { clusterId: 'cluster', hsmId: 'hsm' }, 'active', key, first);
-  if (!new X509Certificate(example).checkIssued(cluster))
+  if (!parseCertificate(example).checkIssued(cluster))
     throw new Error(
       'the certificate cannot issue those of HSMs: leave out its key usage, or add keyCertSign',
     );

@@ -27,6 +27,7 @@ export function connectEngines(pairs: EnginePairs, domain: () => Domain | undefi
       domain()?.engineOpened(lane, hello);
     },
   });
+  watch.isStalled = (lane) => engine.isStalled(lane);
   pairs.connect(engine);
   return { engine, watch };
 }

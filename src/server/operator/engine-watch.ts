@@ -2,7 +2,7 @@
  * Tracks the state of the engines, from messages of the supervisor and of the socket pairs to the engines. A
  * *lane* names one of the two engines: `fast` or `slow`.
  */
-import type { Lane } from '../../keys/engine/protocol/ipc.ts';
+import { type Lane, lanes } from '../../keys/engine/protocol/ipc.ts';
 
 export interface EngineState {
   readonly lane: Lane;
@@ -17,6 +17,8 @@ export class EngineWatch {
   readonly #down = new Set<Lane>();
   readonly #silent = new Set<Lane>();
   #keyHostProblem: string | undefined;
+  /** Tells whether an engine is far behind with its calls. It is set once the engine client exists. */
+  isStalled: (lane: Lane) => boolean = () => false;
 
   /** Records an engine's restart count. Call it for each new socket pair, before opening it. */
   started(lane: Lane, restarts: number): void {
@@ -58,6 +60,13 @@ export class EngineWatch {
     if (this.#keyHostProblem !== undefined) return undefined;
     if (this.#down.size > 0) return 'an engine is being started again';
     return this.#silent.size > 0 ? 'an engine does not answer' : undefined;
+  }
+
+  /** Names the engines that have stalled. Undefined if none has, or if another problem is the cause. */
+  get stall(): string | undefined {
+    if ((this.#keyHostProblem ?? this.unready) !== undefined) return undefined;
+    const stalled = lanes.filter((lane) => this.isStalled(lane));
+    return stalled.map((lane) => `the ${lane} engine does not answer calls in time`).join(', ') || undefined;
   }
 
   states(): readonly EngineState[] {

@@ -27,7 +27,7 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly budget: Pick<JournalBudget, 'problem'>;
   readonly failures: Pick<FailedAuthentication, 'problem'>;
   /** The state of the engines and of the key host. */
-  readonly watch: Pick<EngineWatch, 'unready' | 'keyHostProblem'>;
+  readonly watch: Pick<EngineWatch, 'unready' | 'keyHostProblem' | 'stall'>;
   readonly jobs: Pick<LeaderJobs, 'status'>;
   readonly disks: Pick<DiskSpaceMonitor, 'problem'>;
   /** Returns the last measurement of each disk that the server or one of its hosts writes to. */
@@ -148,6 +148,18 @@ export const serverProblems = {
         'The server restarts it automatically. If the problem lasts, look for `child-restart` in the server log, ' +
         'and check whether the machine has run out of memory.',
       detect: ({ watch }) => watch.unready,
+    },
+    EngineStalled: {
+      level: 'unready',
+      // Each answer ends the problem, so repeated stalls would never last for a minute.
+      minutes: 0,
+      summary:
+        'A cryptographic engine has left a call unanswered for more than five seconds, so calls that use keys are slow or fail.',
+      advice:
+        'The problem ends when the engine has caught up, and an engine that hangs is restarted within about two minutes. ' +
+        'Check the processor load and memory of the machine that runs the engines. With a key host, also check its disk and the network. ' +
+        '`lockholm audit tail` shows whose calls came just before the stall.',
+      detect: ({ watch }) => watch.stall,
     },
     CertificateUnusable: {
       alert: 'CertificateInvalid',

@@ -1,7 +1,10 @@
 /** Names, tokens and documents in the parameters of a tenant's calls. */
 
+import { generateKeyPairSync } from 'node:crypto';
 import { parsePageToken } from '../../../src/base/aws/paging.ts';
 import { parseIsoDate } from '../../../src/base/clock.ts';
+import { parseBer, parseDer } from '../../../src/base/crypto/ber.ts';
+import { parsePublicKey, parseX509 } from '../../../src/base/crypto/untrusted.ts';
 import {
   parseAccountId,
   parseAliasName,
@@ -15,6 +18,7 @@ import {
 } from '../../../src/base/ids.ts';
 import { parseJurisdiction } from '../../../src/custody/jurisdictions.ts';
 import { parseLevel } from '../../../src/custody/levels.ts';
+import { parsePrivateKey } from '../../../src/keys/algorithms/pkcs8.ts';
 import { NAME_SIZE, parseHeader } from '../../../src/keys/engine/protocol/ciphertext.ts';
 import { parsePolicy } from '../../../src/policy/document.ts';
 import { parsePerson } from '../../../src/server/custody/subjects/person-name.ts';
@@ -27,6 +31,7 @@ import { parseKeyName } from '../../../src/server/services/kms/keys.ts';
 import { parseGrantToken } from '../../../src/server/services/kms/rules/grants.ts';
 import { parsePosition } from '../../../src/server/services/tagging/tagged-resources.ts';
 import { parseMetadata } from '../../../src/server/services/xks/ciphertext.ts';
+import { certificateOf } from '../../support/hostile-keys.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 import { clientError, errorNamed, neverThrows, ofBytes, ofText, type Targets } from '../target.ts';
 
@@ -45,6 +50,14 @@ const call = {
   caller: { arn: USER_ARN },
   operation: 'Encrypt',
 } as Parameters<typeof parseKeyName>[1];
+
+const keyPairs = [
+  generateKeyPairSync('rsa', { modulusLength: 512 }),
+  generateKeyPairSync('ec', { namedCurve: 'P-256' }),
+  generateKeyPairSync('ed25519'),
+];
+const privateKeys = keyPairs.map(({ privateKey }) => privateKey.export({ format: 'der', type: 'pkcs8' }));
+const publicKeys = keyPairs.map(({ publicKey }) => publicKey.export({ format: 'der', type: 'spki' }));
 
 const nameParsers = [
   parseAccountId,
@@ -152,4 +165,8 @@ export const valueTargets: Targets = {
     errorNamed('InvalidDocument'),
     hex(readVectors<{ document: string }>('attestation-document').document),
   ),
+  'ASN.1': ofBytes((input) => parseDer(input) ?? parseBer(input), neverThrows, ...privateKeys),
+  'private key': ofBytes(parsePrivateKey, neverThrows, ...privateKeys),
+  'public key': ofBytes(parsePublicKey, neverThrows, ...publicKeys),
+  certificate: ofBytes(parseX509, neverThrows, ...publicKeys.map((key) => certificateOf(key))),
 };

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
-import { afterEach, test } from 'node:test';
+import { afterEach, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
 import {
@@ -233,4 +233,91 @@ test('generating an RSA key gets more time, and KMS reports a timeout as a 503',
   now = 41_000;
   await rsa;
   assert.equal(failed[1], 'RSA_4096 503 DependencyTimeoutException');
+});
+
+/** Connects a slow engine whose `createMaterial` and `rsaReEncrypt` fail when the test lets them. */
+async function withHeldCalls(t: TestContext) {
+  const clock = { now: 0 };
+  t.mock.method(performance, 'now', () => clock.now);
+  const { client, connect } = setUp();
+  const held: (() => void)[] = [];
+  const hold = () => new Promise<never>((_, reject) => held.push(() => reject(new Error('released'))));
+  const hello = () => ({ lane: 1, epoch: 1, sealed: false });
+  const routes = routesOf({ hello, createMaterial: hold, rsaReEncrypt: hold, forgetAll: () => ({}) });
+  for (const lane of ['fast', 'slow'] as const)
+    await connect(lane, (socket) => serveApiProcess(socket, routes, noLog, lane));
+  return {
+    client,
+    clock,
+    held,
+    /** Resolves when the engine and the client have each received what the other has sent. */
+    synchronize: () => client.call('forgetAll', {}),
+    create: (keySpec: string) =>
+      client.call('createMaterial', { binding: encodeBinding({ ...keyBinding, keySpec }) }).catch(noLog),
+  };
+}
+
+test('an engine counts as stalled from half of a call’s deadline until its reply, however late', async (t) => {
+  const { client, clock, held, synchronize, create } = await withHeldCalls(t);
+  const call = create('ECC_NIST_P256');
+  await synchronize();
+  clock.now = 4900;
+  assert.equal(client.isStalled('slow'), false);
+  clock.now = 5100;
+  assert.deepEqual([client.isStalled('fast'), client.isStalled('slow')], [false, true]);
+  clock.now = 11_000;
+  await call;
+  assert.equal(client.isStalled('slow'), true);
+  held[0]?.();
+  await synchronize();
+  assert.equal(client.isStalled('slow'), false);
+});
+
+test('a reply that never comes does not count as a stall permanently', async (t) => {
+  const { client, clock, synchronize, create } = await withHeldCalls(t);
+  const call = create('ECC_NIST_P256');
+  await synchronize();
+  clock.now = 11_000;
+  await call;
+  clock.now = 140_000;
+  assert.equal(client.isStalled('slow'), false);
+});
+
+test('generating RSA keys never counts as a stall', async (t) => {
+  const { client, clock, synchronize, create } = await withHeldCalls(t);
+  const calls = Array.from({ length: 5 }, () => create('RSA_4096'));
+  await synchronize();
+  clock.now = 39_000;
+  assert.equal(client.isStalled('slow'), false);
+  clock.now = 41_000;
+  await Promise.all(calls);
+  assert.equal(client.isStalled('slow'), false);
+});
+
+test('re-encryptions with RSA keys wait for their account’s turn', async (t) => {
+  const { client, held, synchronize } = await withHeldCalls(t);
+  const [binding, none] = [encodeBinding(keyBinding), Buffer.alloc(0)];
+  const request = {
+    ...{ sourceBinding: binding, sourceToken: none, sourceAlgorithm: '', sourceContext: none },
+    ...{ destinationBinding: binding, destinationToken: none, destinationAlgorithm: '' },
+    ...{ destinationContext: none, ciphertext: none },
+  };
+  for (let call = 0; call < 40; call += 1) client.call('rsaReEncrypt', request).catch(noLog);
+  await synchronize();
+  assert.equal(held.length, 16);
+});
+
+test('the slow engine sends each reply before it begins the next request', async () => {
+  const { client, connect, far } = setUp();
+  const written: number[] = [];
+  const routes = routesOf({
+    hello: () => ({ lane: 1, epoch: 1, sealed: false }),
+    async createS3Root() {
+      written.push(far.slow?.bytesWritten ?? 0);
+      return { token: context };
+    },
+  });
+  await connect('slow', (socket) => serveApiProcess(socket, routes, noLog, 'slow'));
+  await Promise.all([1, 2, 3].map(() => client.call('createS3Root', { binding: encodeBinding(keyBinding) })));
+  assert.equal(new Set(written).size, 3);
 });

@@ -6,7 +6,6 @@
  * password. A tenant's own HSM host also encrypts its backups to a *recovery key*. The API calls a backup an
  * *image*.
  */
-import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,6 +13,7 @@ import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { decryptBytes } from '../../../base/crypto/age.ts';
 import { checkBackup, checkBackupHeader, clusterOfBackup } from '../../../keys/hsm/client/backup.ts';
+import { parseCertificate } from '../../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { allPages } from '../../client/task.ts';
@@ -168,7 +168,7 @@ async function openWhole(
 /** Whether the CA has signed the certificate. Both are PEM, and may be malformed. */
 export function isIssuedBy(certificate: string, authority: string): boolean {
   try {
-    return new X509Certificate(certificate).verify(new X509Certificate(authority).publicKey);
+    return parseCertificate(certificate).verify(parseCertificate(authority).publicKey);
   } catch {
     return false;
   }

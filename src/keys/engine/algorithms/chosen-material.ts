@@ -4,11 +4,11 @@
  * such material is first converted to an importable form. The material is not secret, so copies of it are not
  * erased.
  */
-import { createPrivateKey, hash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { SupportedFamily } from '../../../base/aws/key-specs.ts';
+import { pkcs8OfEc, pkcs8OfRsa } from '../../algorithms/pkcs8.ts';
 import { families } from './families.ts';
 import type { SupportedKeySpec } from './key-material.ts';
-import { privateBytes } from './key-pair.ts';
 
 type Conversion = (given: Buffer, spec: SupportedKeySpec) => Buffer | undefined;
 
@@ -18,8 +18,8 @@ const conversions: Readonly<Partial<Record<SupportedFamily, Conversion>>> = {
   // HMAC itself pads a short key with zeros and hashes a long one (RFC 2104, section 2), so no MAC changes.
   hmac: (given, { size }) =>
     given.length < size / 8 ? Buffer.concat([given], size / 8) : hash(`sha${size}`, given, 'buffer'),
-  rsa: (given) => toPkcs8(given, 'pkcs1'),
-  ecc: (given) => toPkcs8(given, 'sec1'),
+  rsa: pkcs8OfRsa,
+  ecc: (given, { curve = '' }) => pkcs8OfEc(given, curve),
 };
 
 /** Returns the material in its stored form, or undefined if the bytes cannot be a key of this spec. */
@@ -29,12 +29,4 @@ export function fitChosenMaterial(given: Buffer, spec: SupportedKeySpec): Buffer
   if (imported !== undefined) return imported;
   const converted = conversions[spec.family]?.(given, spec);
   return converted && family.import?.(converted, spec);
-}
-
-function toPkcs8(key: Buffer, type: 'pkcs1' | 'sec1'): Buffer | undefined {
-  try {
-    return privateBytes(createPrivateKey({ key, format: 'der', type }));
-  } catch {
-    return undefined;
-  }
 }

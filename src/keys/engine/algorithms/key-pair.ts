@@ -7,6 +7,7 @@
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
+import { parsePrivateKey } from '../../algorithms/pkcs8.ts';
 import { isValidPrivateKey } from '../../algorithms/private-key.ts';
 import type { OpenedToken } from '../opened-tokens.ts';
 import { EngineError } from '../protocol/messages.ts';
@@ -39,7 +40,10 @@ export function parseTokenKeyPair(token: OpenedToken): KeyPair {
   return pair;
 }
 
-/** Parses a private key and derives its public key. Throws if the bytes are not PKCS #8. */
+/**
+ * Parses a private key and derives its public key. The key MUST come from a token or from the engine's own
+ * generator. Throws if the bytes are not PKCS #8.
+ */
 export function parseKeyPair(der: Buffer): KeyPair {
   const privateKey = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
   return { privateKey, publicKey: createPublicKey(privateKey) };
@@ -62,8 +66,8 @@ export function importKeyPair(
   fits: (key: KeyObject, spec: SupportedKeySpec) => boolean,
 ): Buffer | undefined {
   try {
-    const { privateKey } = parseKeyPair(der);
-    if (!fits(privateKey, spec)) return undefined;
+    const privateKey = parsePrivateKey(der);
+    if (privateKey === undefined || !fits(privateKey, spec)) return undefined;
     return isReimport || isValidPrivateKey(privateKey) ? privateBytes(privateKey) : undefined;
   } catch {
     return undefined;

@@ -41,6 +41,8 @@ interface Pending {
   readonly request: unknown;
   readonly size: number;
   readonly due: number;
+  /** Whether the call has more than the usual time, because it may take seconds. */
+  readonly isLong: boolean;
   readonly resolve: (reply: unknown) => void;
   readonly reject: (error: EngineError) => void;
   sent: boolean;
@@ -55,6 +57,13 @@ const HELLO_ID = 0;
 const GREET_AGAIN_MS = 10;
 /** How often pending calls are checked for missed deadlines. */
 const SWEEP_MS = 100;
+/** An engine has stalled if a call is unanswered with less than this fraction of its time left. */
+const STALLED_AT = 1 / 2;
+/**
+ * For how many more deadlines an unanswered call that has timed out counts as a stall. By then, the
+ * supervisor has replaced an engine that hangs.
+ */
+const OVERDUE_DEADLINES = 12;
 
 /** Matches replies to calls. A call fails as `unavailable` if it exceeds one of the `LaneLimits`. */
 export class ClientLane {
@@ -68,6 +77,8 @@ export class ClientLane {
   #hello: Hello | undefined;
   #stopSweeping: (() => void) | undefined;
   #greeter: NodeJS.Timeout | undefined;
+  /** The last call that timed out after it was sent. Until its reply, the engine is still working. */
+  #overdue: { readonly id: number; readonly until: number } | undefined;
   #closed = false;
 
   constructor(hooks: LaneHooks, limits: LaneLimits) {
@@ -116,7 +127,8 @@ export class ClientLane {
         return;
       }
       const due = performance.now() + deadlineMs;
-      this.#pending.set(id, { name, request, size, due, resolve, reject, sent: sendNow });
+      const isLong = deadlineMs > this.#limits.deadlineMs;
+      this.#pending.set(id, { name, request, size, due, isLong, resolve, reject, sent: sendNow });
       this.#pendingBytes += size;
       this.#stopSweeping ??= repeat(SWEEP_MS, () => this.#sweep());
     });
@@ -185,8 +197,11 @@ export class ClientLane {
       return;
     }
     const call = this.#pending.get(id);
-    // Ignore a reply that arrives after its call timed out.
-    if (call === undefined) return;
+    if (call === undefined) {
+      // The call has timed out.
+      if (id === this.#overdue?.id) this.#overdue = undefined;
+      return;
+    }
     if (code === ERROR_CODE) {
       const error = readError(body);
       this.#take(id)?.reject(error);
@@ -221,12 +236,25 @@ export class ClientLane {
     const link = this.#link;
     this.#link = undefined;
     this.#hello = undefined;
+    this.#overdue = undefined;
     clearTimeout(this.#greeter);
     link?.close();
   }
 
   get pendingCalls(): number {
     return this.#pending.size;
+  }
+
+  /**
+   * Whether the engine has left a call unanswered for half of the deadline, or longer. Calls that may take
+   * seconds do not count, and neither do calls that the engine has not been sent.
+   */
+  get isStalled(): boolean {
+    const now = performance.now();
+    if (this.#link === undefined) return false;
+    if (this.#overdue !== undefined && now < this.#overdue.until) return true;
+    const oldest = this.#pending.values().find(({ sent, isLong }) => sent && !isLong);
+    return oldest !== undefined && oldest.due - now < this.#limits.deadlineMs * STALLED_AT;
   }
 
   #take(id: number): Pending | undefined {
@@ -244,6 +272,8 @@ export class ClientLane {
     const now = performance.now();
     for (const [id, call] of this.#pending) {
       if (call.due > now) continue;
+      if (call.sent && !call.isLong && this.#link !== undefined)
+        this.#overdue = { id, until: now + OVERDUE_DEADLINES * this.#limits.deadlineMs };
       this.#take(id)?.reject(new EngineError('unavailable', 'no answer from the engine in time'));
     }
     if (this.#pending.size > 0) return;

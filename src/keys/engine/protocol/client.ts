@@ -9,6 +9,7 @@
 import type { Socket } from 'node:net';
 import { supportedSpec } from '../../../base/aws/key-specs.ts';
 import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
+import { TimeShares } from '../../../base/scheduling/time-shares.ts';
 import { fieldOf } from './binding.ts';
 import { ClientLane, type Hello, type LaneHooks } from './client-lane.ts';
 import type { Lane } from './ipc.ts';
@@ -51,6 +52,8 @@ const GENERATED_AT_ONCE = 2;
 const GENERATION_DEADLINES = 4;
 /** The limit of other concurrent calls to the slow lane that belong to an account. */
 const SLOW_AT_ONCE = 16;
+/** How many milliseconds of such calls one account may have in the engine while others use it too. */
+const SLOW_BACKLOG_MS = 25;
 
 /** A request about one stored secret. Its encoded `binding` names the secret's account and key spec. */
 interface Bound {
@@ -62,9 +65,9 @@ interface Bound {
 export class EngineClient implements Engine {
   readonly #options: EngineClientOptions;
   readonly #lanes: Readonly<Record<Lane, ClientLane>>;
-  /** These queues share the slow lane fairly between accounts. */
-  readonly #generating = new FairQueue(GENERATED_AT_ONCE);
-  readonly #slow = new FairQueue(SLOW_AT_ONCE);
+  /** These queues give accounts equal shares of the slow lane's time. */
+  readonly #generating = new FairQueue(GENERATED_AT_ONCE, { byTime: new TimeShares() });
+  readonly #slow = new FairQueue(SLOW_AT_ONCE, { byTime: new TimeShares(SLOW_BACKLOG_MS) });
   #domainKnown = false;
 
   constructor(options: EngineClientOptions) {
@@ -86,6 +89,11 @@ export class EngineClient implements Engine {
     return queued + this.#lanes[lane].pendingCalls;
   }
 
+  /** Whether the engine is far behind with a call that should take milliseconds. */
+  isStalled(lane: Lane): boolean {
+    return this.#lanes[lane].isStalled;
+  }
+
   attach(lane: Lane, socket: Socket): void {
     this.#lanes[lane].attach(socket);
   }
@@ -105,18 +113,18 @@ export class EngineClient implements Engine {
   #route(name: MessageName, request: object): Promise<unknown> {
     const { lane } = messages[name];
     if (lane === 'both') return this.#callBoth(name, request);
-    if (lane === 'slow' && 'binding' in request) return this.#callInTurn(name, request as Bound);
-    return this.#lanes[lane].call(name, request);
+    const bound = lane === 'slow' ? boundOf(request) : undefined;
+    return bound ? this.#callInTurn(name, request, bound) : this.#lanes[lane].call(name, request);
   }
 
   /** Queues a call to the slow lane, so that accounts take turns. */
-  #callInTurn(name: MessageName, request: Bound): Promise<unknown> {
+  #callInTurn(name: MessageName, request: object, bound: Bound): Promise<unknown> {
     const { deadlineMs = DEADLINE_MS } = this.#options;
     const due = performance.now() + deadlineMs;
-    const isGeneration = generatesRsaKey(name, request);
+    const isGeneration = generatesRsaKey(name, bound);
     const timeoutMs = isGeneration ? GENERATION_DEADLINES * deadlineMs : deadlineMs;
     const queue = isGeneration ? this.#generating : this.#slow;
-    return queue.run(fieldOf(request.binding, 'account'), () => {
+    return queue.run(fieldOf(bound.binding, 'account'), () => {
       if (performance.now() <= due) return this.#lanes.slow.call(name, request, timeoutMs);
       return Promise.reject(new EngineError('unavailable', 'too many slow calls wait for the engine'));
     });
@@ -151,6 +159,12 @@ export class EngineClient implements Engine {
     this.#lanes.fast.recheck();
     this.#lanes.slow.recheck();
   }
+}
+
+/** Returns what a request is about, or undefined if it is the server's own and belongs to no account. */
+function boundOf(request: object): Bound | undefined {
+  if ('binding' in request) return request as Bound;
+  return 'sourceBinding' in request ? { binding: request.sourceBinding as Uint8Array } : undefined;
 }
 
 /** Returns whether the call generates an RSA key, which takes seconds. All other calls take milliseconds. */

@@ -2,13 +2,13 @@
  * Creates a single-use customer CA that signs one HSM cluster's certificate. The CA's private key is never
  * stored, so it cannot certify an impostor later.
  */
-import { X509Certificate } from 'node:crypto';
 import { CertificationRequest } from '@peculiar/asn1-csr';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import { Certificate, type Name, type SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
 import { DAY_MS } from '../../../base/clock.ts';
 import { distinguishedName, issueCertificate } from '../../../base/crypto/certificates.ts';
 import { newKey, spkiOfKey } from '../certificates.ts';
+import { parseCertificate } from '../protocol/chain.ts';
 
 /** This CA cannot sign again, so its certificates have no expiry (RFC 5280, section 4.1.2.5). */
 const NO_EXPIRY = new Date('9999-12-31T23:59:59Z');
@@ -25,7 +25,7 @@ export function recertifyCluster(
   clusterId: string,
   present: string,
 ): { anchor: string; certificate: string } {
-  const { tbsCertificate } = AsnConvert.parse(new X509Certificate(present).raw, Certificate);
+  const { tbsCertificate } = AsnConvert.parse(parseCertificate(present).raw, Certificate);
   return certify(clusterId, tbsCertificate.subject, tbsCertificate.subjectPublicKeyInfo);
 }
 

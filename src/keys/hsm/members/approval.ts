@@ -16,7 +16,8 @@
  * crash before that step, and another member can miss the update. So the handover is stored in the new key's
  * certificate, and any member whose list still has the approved key accepts the handover instead.
  */
-import { createPublicKey, type KeyObject, verify, type X509Certificate } from 'node:crypto';
+import { type KeyObject, verify, type X509Certificate } from 'node:crypto';
+import { parsePublicKey } from '../../../base/crypto/untrusted.ts';
 import { signWith, spkiOfKey } from '../certificates.ts';
 import { spkiOf } from '../protocol/chain.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
@@ -53,7 +54,8 @@ export function hasHandover(
   const [, signature] =
     /^URI:urn:lockholm:handover:([0-9a-f]+)$/.exec(certificate.subjectAltName ?? '') ?? [];
   if (signature === undefined) return false;
-  const key = createPublicKey({ key: Buffer.from(approved), format: 'der', type: 'spki' });
+  const key = parsePublicKey(approved);
+  if (key === undefined) return false;
   const [next, signed] = [spkiOf(certificate), Buffer.from(signature, 'hex')];
   return [...vault.entries('member')].some(([, sponsor]) =>
     verify('sha256', statement(cluster.key, sponsor.identity, next), key, signed),

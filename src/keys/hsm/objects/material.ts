@@ -3,6 +3,7 @@
  * and 6.10).
  */
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
+import { parsePrivateKey } from '../../algorithms/pkcs8.ts';
 import { isValidPrivateKey, isValidRsaPublicKey } from '../../algorithms/private-key.ts';
 import { CKK } from '../../pkcs11/constants.ts';
 import type { AttributeName, AttributeValues } from '../protocol/attributes.ts';
@@ -131,8 +132,9 @@ export function importAsymmetric(type: 'public' | 'private', keyType: number, gi
  * if it is invalid.
  */
 export function importPkcs8(keyType: number, der: Buffer): KeyObject | undefined {
+  const key = parsePrivateKey(der);
+  if (key === undefined) return undefined;
   try {
-    const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
     if (key.asymmetricKeyType === 'rsa')
       return keyType === CKK.RSA ? importRsa('private', attributesOf(rsaValues(key, rsaPrivate))) : undefined;
     const curve = parseCurve(keyType, Buffer.from(curves[curveOf(key)].parameters, 'hex'));

@@ -5,9 +5,9 @@
  * The *cluster object* is the replicated record with the cluster's key and settings. Each HSM keeps it in its
  * *store*, a set of encrypted files that the unlock code opens.
  */
-import { createPublicKey } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { randomBytes } from '../../../base/crypto/random.ts';
+import { parsePublicKey } from '../../../base/crypto/untrusted.ts';
 import { checkRenewal, keyFingerprint } from '../certificates.ts';
 import { newClusterKey } from '../cluster-key.ts';
 import type { ValueOf } from '../files/objects.ts';
@@ -220,11 +220,6 @@ export function newUnlockCode(): { readonly code: string; readonly unlockKey: Bu
 }
 
 function requireIdentity(identity: Uint8Array): void {
-  try {
-    const key = createPublicKey({ key: Buffer.from(identity), format: 'der', type: 'spki' });
-    if (key.asymmetricKeyDetails?.namedCurve === 'prime256v1') return;
-  } catch {
-    // Refuse it like a key of another kind.
-  }
+  if (parsePublicKey(identity)?.asymmetricKeyDetails?.namedCurve === 'prime256v1') return;
   throw new HsmError('refused', "an HSM's identity is a P-256 public key (SPKI, DER)");
 }

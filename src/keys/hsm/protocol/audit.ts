@@ -4,7 +4,8 @@
  * private key, its *identity*. An HSM without keys (locked, zeroized) writes `-` instead of a signature. The
  * next signature covers such lines through the hash chain.
  */
-import { createHash, createPublicKey, verify } from 'node:crypto';
+import { createHash, verify } from 'node:crypto';
+import { parsePublicKey } from '../../../base/crypto/untrusted.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 
 const AUDIT_PREFIX = 'lockholm-hsm-audit-v1\0';
@@ -141,6 +142,7 @@ export function checkAudit(
 
 function isSignatureValid(line: string, spki: Uint8Array): boolean {
   const [json = '', signature = ''] = line.split('\t');
-  const key = createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
+  const key = parsePublicKey(spki);
+  if (key === undefined) return false;
   return verify('sha256', Buffer.from(AUDIT_PREFIX + json), key, Buffer.from(signature, 'base64'));
 }

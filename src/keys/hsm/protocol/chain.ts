@@ -9,8 +9,9 @@
  * The subject of an HSM's certificate has the HSM id as CN, the cluster id as O, and a `CertificateUse` as
  * OU.
  */
-import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
+import { createHash, type KeyObject, type X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
+import { parseX509 } from '../../../base/crypto/untrusted.ts';
 import { HsmError } from './errors.ts';
 
 /** O in the subject of every cluster's signing request, which the customer's CA keeps. */
@@ -151,12 +152,17 @@ export function requireClusterKey(
   if (pinned !== undefined && !clusterKeys.includes(pinned)) throw untrustedBecause('not-pinned');
 }
 
-/** Returns the certificates that the other end sent, in order, without verifying them. */
+/**
+ * Returns the certificates that the other end sent, in order, without verifying them. The list ends before a
+ * certificate with an unsupported key.
+ */
 export function peerChain(socket: TLSSocket): readonly X509Certificate[] {
   const chain: X509Certificate[] = [];
   let next = socket.getPeerCertificate(true);
   while (next?.raw !== undefined && chain.length < MAX_KEY_REPLACEMENTS + 2) {
-    chain.push(new X509Certificate(next.raw));
+    const certificate = parseX509(next.raw);
+    if (certificate === undefined) break;
+    chain.push(certificate);
     if (next.issuerCertificate === next) break;
     next = next.issuerCertificate;
   }
@@ -203,13 +209,11 @@ export const identityFingerprint = (spki: Uint8Array): string =>
 export const spkiOf = (certificate: X509Certificate): Buffer =>
   certificate.publicKey.export({ type: 'spki', format: 'der' });
 
-/** Parses a certificate without verifying it. Throws `untrusted` if it is malformed. */
+/** Parses a certificate without verifying it. Throws `untrusted` if it is malformed or unsupported. */
 export function parseCertificate(pem: string): X509Certificate {
-  try {
-    return new X509Certificate(pem);
-  } catch {
-    throw untrusted('a certificate that cannot be read');
-  }
+  const certificate = parseX509(pem);
+  if (certificate === undefined) throw untrusted('a certificate that cannot be read');
+  return certificate;
 }
 
 function require_(holds: boolean, message: string): void {

@@ -1,5 +1,6 @@
 /** Implements DeriveSharedSecret in the engine, with ECDH (SP 800-56A, section 5.7.1.2). */
-import { createPublicKey, diffieHellman, type KeyObject } from 'node:crypto';
+import { diffieHellman, type KeyObject } from 'node:crypto';
+import { parsePublicKey } from '../../../../base/crypto/untrusted.ts';
 import type { Handlers } from '../../lanes/lane.ts';
 import type { OpenToken } from '../../opened-tokens.ts';
 import { EngineError } from '../../protocol/messages.ts';
@@ -22,15 +23,13 @@ export const eccUses = (open: OpenToken): Handlers<'deriveSharedSecret'> => ({
   },
 });
 
-/**
- * Parses the peer's SubjectPublicKeyInfo. Returns undefined unless re-encoding yields the same bytes, because
- * OpenSSL also accepts explicit curve parameters and may mistake them for a named curve.
- */
+/** Parses the peer's SubjectPublicKeyInfo. Returns undefined unless re-encoding yields the same bytes. */
 function parsePeer(der: Uint8Array): KeyObject | undefined {
+  const key = parsePublicKey(der);
   try {
-    const key = createPublicKey({ key: Buffer.from(der), format: 'der', type: 'spki' });
-    return publicBytes(key).equals(der) ? key : undefined;
+    return key && publicBytes(key).equals(der) ? key : undefined;
   } catch {
+    // OpenSSL parses the point at infinity, but may refuse to encode it.
     return undefined;
   }
 }

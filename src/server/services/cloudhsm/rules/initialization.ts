@@ -2,10 +2,11 @@
  * Validates the two certificates of InitializeCluster ("Initialize the cluster", CloudHSM user guide): the
  * customer's CA, which is self-signed, and the certificate that it issued for the cluster's signing request.
  */
-import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
+import type { KeyObject, X509Certificate } from 'node:crypto';
 import { CertificationRequest } from '@peculiar/asn1-csr';
 import { AsnParser, AsnSerializer } from '@peculiar/asn1-schema';
 import type { InitializeClusterRequest } from '../../../../base/aws/shapes/cloudhsmv2.ts';
+import { parsePublicKey, parseX509 } from '../../../../base/crypto/untrusted.ts';
 import { isIssuedBy, isOfCluster, isValid, MAX_PEM_LENGTH } from '../../../../keys/hsm/protocol/chain.ts';
 import type { Initialization } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
@@ -23,7 +24,7 @@ export function initializationOf(
   const signed = parse(SignedCert, 'SignedCert');
   require_(isIssuedBy(anchor, anchor), 'TrustAnchor is not self-signed');
   require_(
-    signed.publicKey.equals(requestedKey(csr)),
+    requestedKey(csr)?.equals(signed.publicKey) === true,
     "SignedCert does not match this cluster's certificate signing request: the public keys differ",
   );
   require_(isIssuedBy(signed, anchor), 'SignedCert is not signed by TrustAnchor');
@@ -36,18 +37,18 @@ export function initializationOf(
 function parse(pem: string, what: string): X509Certificate {
   require_(pem.length <= MAX_PEM_LENGTH, `${what} has more than ${MAX_PEM_LENGTH} characters`);
   require_(pem.split('-----BEGIN CERTIFICATE-----').length === 2, `${what} is not one certificate in PEM`);
-  try {
-    return new X509Certificate(pem);
-  } catch {
-    throw invalidRequest(`${what} cannot be read as an X.509 certificate.`);
-  }
+  const certificate = parseX509(pem);
+  if (certificate !== undefined) return certificate;
+  throw invalidRequest(
+    `${what} cannot be read as an X.509 certificate with an RSA, EdDSA or ML-DSA key, or a key on a named curve.`,
+  );
 }
 
-function requestedKey(csr: string): KeyObject {
+function requestedKey(csr: string): KeyObject | undefined {
   const der = Buffer.from(csr.replaceAll(/-----[^-]+-----|\s/g, ''), 'base64');
   const { certificationRequestInfo } = AsnParser.parse(der, CertificationRequest);
   const spki = Buffer.from(AsnSerializer.serialize(certificationRequestInfo.subjectPKInfo));
-  return createPublicKey({ key: spki, format: 'der', type: 'spki' });
+  return parsePublicKey(spki);
 }
 
 function require_(holds: boolean, message: string): void {

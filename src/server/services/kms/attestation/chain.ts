@@ -3,10 +3,11 @@
  * 6.1). Only the subset that these chains need is implemented: every signature is ECDSA with P-384 and
  * SHA-384, and there are no policies, name constraints or revocation lists.
  */
-import { type KeyObject, verify, X509Certificate } from 'node:crypto';
+import { type KeyObject, verify, type X509Certificate } from 'node:crypto';
 import { promisify } from 'node:util';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import { BasicConstraints, Certificate, KeyUsage, KeyUsageFlags } from '@peculiar/asn1-x509';
+import { parseX509 } from '../../../../base/crypto/untrusted.ts';
 import { InvalidDocument } from './document.ts';
 
 const ECDSA_WITH_SHA384 = '1.2.840.10045.4.3.3';
@@ -60,8 +61,9 @@ export const isSigned = (
     : Promise.resolve(false);
 
 function parseLink(der: Uint8Array): Link {
+  const certificate = parseX509(der);
+  if (certificate === undefined) throw new InvalidDocument('it has an invalid certificate');
   try {
-    const certificate = new X509Certificate(der);
     const parsed = AsnConvert.parse(der, Certificate);
     const value = (type: string) =>
       parsed.tbsCertificate.extensions?.find(({ extnID }) => extnID === type)?.extnValue;

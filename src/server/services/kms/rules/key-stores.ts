@@ -3,7 +3,7 @@
  * "CreateCustomKeyStore").
  */
 
-import { X509Certificate } from 'node:crypto';
+import { parseX509 } from '../../../../base/crypto/untrusted.ts';
 import type { AccountRegion } from '../../../../base/ids.ts';
 import {
   clusterInvalidConfiguration,
@@ -139,17 +139,9 @@ export function requireTrustAnchor(given: string, { id, trustAnchor }: ActiveClu
 }
 
 export function isSameCertificate(one: string, other: string): boolean {
-  const a = certificate(one);
-  const b = certificate(other);
+  const a = parseX509(one);
+  const b = parseX509(other);
   return a !== undefined && b !== undefined && a.raw.equals(b.raw);
-}
-
-function certificate(pem: string): X509Certificate | undefined {
-  try {
-    return new X509Certificate(pem);
-  } catch {
-    return undefined;
-  }
 }
 
 /** Loads a CloudHSM key store. Rejects if it does not exist or is not connected. */
