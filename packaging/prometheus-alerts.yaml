@@ -95,6 +95,17 @@ groups:
           summary: A cryptographic engine is not responding, so keys cannot be used.
           description: The server restarts it automatically. If the problem lasts, look for `child-restart` in the server log, and
             check whether the machine has run out of memory.
+      - alert: LockholmEngineStalled
+        expr: lockholm_problem{kind="EngineStalled"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: A cryptographic engine has left a call unanswered for more than five seconds, so calls that use keys are slow
+            or fail.
+          description: The problem ends when the engine has caught up, and an engine that hangs is restarted within about two
+            minutes. Check the processor load and memory of the machine that runs the engines. With a key host, also
+            check its disk and the network. `lockholm audit tail` shows whose calls came just before the stall.
       - alert: LockholmSealed
         expr: lockholm_problem{kind="Sealed"} == 1
         for: 2m
