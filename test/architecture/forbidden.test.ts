@@ -14,7 +14,7 @@ interface Rule {
 
 const rules: readonly Rule[] = [
   {
-    name: 'keys are made, opened and used in keys/engine/, keys/hsm/ and devices only, data keys of objects in server/services/s3/envelope/, of volumes in their host, those of TLS in server/operator/tls/; key material is encrypted for its import',
+    name: 'keys are made, opened and used in keys/engine/, keys/hsm/ and devices only, data keys of objects in server/services/s3/envelope/, of volumes in their host, those of TLS in server/operator/tls/; key material is encrypted for its import; the handshakes of untrusted TLS peers are read',
     pattern:
       /\b(?:create(?:Cipher|Decipher)iv|createPrivateKey|generateKey(?:Pair)?(?:Sync)?|hkdf(?:Sync)?|private(?:Encrypt|Decrypt)|diffieHellman|subtle)\b/,
     allowed: [
@@ -31,6 +31,7 @@ const rules: readonly Rule[] = [
       'keys/seal/device-main.ts',
       'keys/pkcs11/',
       'base/crypto/import-wrapping.ts',
+      'base/net/handshake-filter.ts',
     ],
     catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],
   },
@@ -81,7 +82,7 @@ const rules: readonly Rule[] = [
     catches: ['new X509Certificate(pem)', 'createPublicKey({ key: der })', 'createPublicKey(pem)'],
   },
   {
-    name: 'secret keys are wrapped in keys/engine/, keys/hsm/ and the volume host, for backups in a bucket, for a writer of the journal, and for a day of signatures in server/platform/auth/sigv4/',
+    name: 'secret keys are wrapped in keys/engine/, keys/hsm/ and the volume host, for backups in a bucket, for a writer of the journal, for a TLS handshake, and for a day of signatures in server/platform/auth/sigv4/',
     pattern: /\bcreateSecretKey\b/,
     allowed: [
       'keys/engine/',
@@ -89,6 +90,7 @@ const rules: readonly Rule[] = [
       'keys/hsm/',
       'server/platform/auth/sigv4/',
       'keys/pkcs11/xaes.ts',
+      'base/net/handshake-filter.ts',
       'keys/volume-host/store/cipher.ts',
       'server/backup/repository/cipher.ts',
       'server/platform/database/engine-authenticator.ts',

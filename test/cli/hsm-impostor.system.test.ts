@@ -54,7 +54,17 @@ async function everywhere(): Promise<readonly ClusterEntry[]> {
       family: cluster.clusterId,
       lost: [],
       hsms: [
-        { id, zone, address, state: 'active', serves: true, identity: '', isExpired: false, created: 0 },
+        {
+          id,
+          zone,
+          address,
+          state: 'active',
+          serves: true,
+          identity: '',
+          isExpired: false,
+          isOnTenantMachine: false,
+          created: 0,
+        },
       ],
     },
   ];

@@ -52,16 +52,21 @@ export function parsePublicKey(spki: Uint8Array): KeyObject | undefined {
  */
 export function parseX509(encoded: Uint8Array | string): X509Certificate | undefined {
   const der = typeof encoded === 'string' ? firstCertificateIn(encoded) : Buffer.from(encoded);
-  if (der === undefined || der.length > MAX_SIZE) return undefined;
-  const fields = membersOf(membersOf(parseDer(der))[0]);
-  // The key follows the optional version, the serial number, algorithm, issuer, validity and subject.
-  if (!isBoundedKey(fields[fields[0]?.tag === tags.explicit0 ? 6 : 5])) return undefined;
+  if (der === undefined || !isBoundedCertificate(der)) return undefined;
   try {
     // Node searches any input for PEM first. Given the DER, it could find another certificate in a field.
     return new X509Certificate(`${BEGIN}\n${der.toString('base64').replace(/.{1,64}/g, '$&\n')}${END}\n`);
   } catch {
     return undefined;
   }
+}
+
+/** Whether OpenSSL may be given this certificate in DER, because its key is cheap to parse and to use. */
+export function isBoundedCertificate(der: Uint8Array): boolean {
+  if (der.length > MAX_SIZE) return false;
+  const fields = membersOf(membersOf(parseDer(der))[0]);
+  // The key follows the optional version, the serial number, algorithm, issuer, validity and subject.
+  return isBoundedKey(fields[fields[0]?.tag === tags.explicit0 ? 6 : 5]);
 }
 
 function firstCertificateIn(pem: string): Buffer | undefined {

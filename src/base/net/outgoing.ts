@@ -7,10 +7,11 @@
  */
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent, type RequestOptions } from 'node:https';
-import { isIP, type Socket } from 'node:net';
+import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import { asConnectionError, ConnectionError } from './connection-error.ts';
+import { connectFiltered } from './filtered-tls.ts';
 import { credentialsOf, environmentProxies, NO_PROXIES, type Proxies } from './proxy.ts';
 import { hostOf, proxyFor } from './proxy-choice.ts';
 
@@ -23,6 +24,8 @@ export interface Route {
   readonly trust: 'public' | 'system';
   /** Pinned certificates in PEM. If they are given, no other CA is trusted. */
   readonly ca?: string | undefined;
+  /** Set if a tenant may control the host. Its certificates are then checked before they are parsed. */
+  readonly isUntrusted?: boolean;
 }
 
 /**
@@ -50,7 +53,7 @@ export function createAgent(url: URL, route: Route, options: AgentOptions = {}):
     return new Agent({ ...options, ...(proxy && { proxyEnv: { HTTP_PROXY: proxy.href } }) });
   // Drop an empty `ca`, so that no CA is trusted. Node would take an empty string to mean the public CAs.
   const pinned = route.ca === undefined ? {} : { ca: [route.ca].filter((pem) => pem !== '') };
-  return new TlsAgent({ ...options, ...pinned }, route.trust, proxy);
+  return new TlsAgent({ ...options, ...pinned }, route, proxy);
 }
 
 /**
@@ -90,13 +93,13 @@ export async function readBody(response: IncomingMessage, maxBytes: number): Pro
  * cancel a tunnel that is being opened, and copies the proxy's text into its errors.
  */
 export class TlsAgent extends HttpsAgent {
-  readonly #trust: Route['trust'];
+  readonly #route: Route;
   readonly #proxy: URL | undefined;
   readonly #opening = new Set<ClientRequest>();
 
-  constructor(options: AgentOptions, trust: Route['trust'], proxy: URL | undefined) {
+  constructor(options: AgentOptions, route: Route, proxy: URL | undefined) {
     super(options);
-    this.#trust = trust;
+    this.#route = route;
     this.#proxy = proxy;
   }
 
@@ -104,15 +107,22 @@ export class TlsAgent extends HttpsAgent {
     given: RequestOptions,
     done?: (error: Error | null, socket: Duplex) => void,
   ): Duplex | null | undefined {
-    const usesSystem = this.#trust === 'system' && given.ca === undefined;
+    const usesSystem = this.#route.trust === 'system' && given.ca === undefined;
     const options: RequestOptions & Pick<ConnectionOptions, 'secureContext' | 'socket'> = usesSystem
       ? { ...given, secureContext: systemContext() }
       : given;
-    if (this.#proxy === undefined) return super.createConnection(options);
+    const filtered = (socket: Socket) => connectFiltered(socket, options as ConnectionOptions);
+    const { isUntrusted } = this.#route;
+    if (this.#proxy === undefined)
+      return isUntrusted ? filtered(connect(options as TcpNetConnectOpts)) : super.createConnection(options);
     // Node's types demand a socket even beside an error.
     const finish = done as (error: Error | null, socket?: Duplex | null) => void;
     this.#openTunnel(this.#proxy, options)
-      .then((tunnel) => super.createConnection(Object.assign({}, options, { socket: connectLater(tunnel) })))
+      .then((tunnel) =>
+        isUntrusted
+          ? filtered(tunnel)
+          : super.createConnection(Object.assign({}, options, { socket: connectLater(tunnel) })),
+      )
       .then((socket) => finish(null, socket), finish);
     return undefined;
   }

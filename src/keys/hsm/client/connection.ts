@@ -3,7 +3,9 @@
  * identity before it sends any request.
  */
 import { once } from 'node:events';
-import { connect, type TLSSocket } from 'node:tls';
+import { createConnection } from 'node:net';
+import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
+import { connectFiltered } from '../../../base/net/filtered-tls.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { HsmLink } from '../protocol/link.ts';
 import {
@@ -23,6 +25,8 @@ export interface HsmAddress {
 export interface HsmConnectionOptions {
   readonly address: HsmAddress;
   readonly trust: Trust;
+  /** Set if a tenant controls the HSM's machine. Its certificates are then checked before they are parsed. */
+  readonly isOnTenantMachine?: boolean | undefined;
   /** The timeout of the handshake and of each call, in milliseconds. Default 10,000. */
   readonly deadlineMs?: number;
   /** Called once, when the connection has ended. */
@@ -84,8 +88,12 @@ export class HsmConnection {
   }
 }
 
-async function handshake({ address, deadlineMs = DEADLINE_MS }: HsmConnectionOptions): Promise<TLSSocket> {
-  const socket = connect({
+async function handshake({
+  address,
+  isOnTenantMachine,
+  deadlineMs = DEADLINE_MS,
+}: HsmConnectionOptions): Promise<TLSSocket> {
+  const options: ConnectionOptions = {
     host: address.host,
     port: address.port,
     minVersion: 'TLSv1.3',
@@ -93,7 +101,10 @@ async function handshake({ address, deadlineMs = DEADLINE_MS }: HsmConnectionOpt
     // The chain is not valid by RFC 5280: `checkPeer` verifies it before anything is sent
     // (protocol/chain.ts).
     rejectUnauthorized: false,
-  });
+  };
+  const socket = isOnTenantMachine
+    ? connectFiltered(createConnection({ host: address.host, port: address.port, noDelay: true }), options)
+    : connect(options);
   const timer = setTimeout(() => socket.destroy(new Error('the handshake timed out')), deadlineMs);
   try {
     socket.setNoDelay(true);

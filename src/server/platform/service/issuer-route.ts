@@ -45,6 +45,7 @@ export function issuerRoute(settings: IssuerAccess, issuer: string): Route {
   return {
     proxies: proxiesIn(settings),
     trust: 'public',
+    isUntrusted: !isSignInIssuer(settings, issuer),
     ca: pinned === null ? undefined : new X509Certificate(Buffer.from(pinned, 'base64')).toString(),
   };
 }

@@ -2,7 +2,9 @@
 import { createServer, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { ListenOptions, Socket, Server as SocketServer } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
+import { FILTERED_CONTEXT, filterClients } from '../../../../base/net/filtered-tls.ts';
 import type { ListenerLimits } from './listener-limits.ts';
 
 /** A TLS certificate and its private key, in PEM. */
@@ -57,12 +59,17 @@ export function createHttpServer(
     minVersion: 'TLSv1.2',
     ALPNProtocols: ['http/1.1'],
     allowHalfOpen: true,
-    ...(client && { ca: client.ca, requestCert: true, rejectUnauthorized: true }),
+    ...(client && { ca: client.ca, requestCert: true, rejectUnauthorized: true, ...FILTERED_CONTEXT }),
   } as const;
   const server = createTlsServer({ ...options, ...tls, ...certificate, handshakeTimeout: headersMs });
   // Close the socket after a failed handshake. An error response could never be sent and would keep the
   // connection open.
   server.on('tlsClientError', (_error, socket) => socket.destroy());
+  if (client !== undefined) {
+    const begin = detachConnectionHandler(server, 'connection');
+    const filter = filterClients(server);
+    server.on('connection', (socket: Socket) => begin(filter(socket)));
+  }
   const renew = (next: ListenerCertificate) => server.setSecureContext({ ...tls, ...next });
   return { server, opened: 'secureConnection', renew };
 }
@@ -80,7 +87,7 @@ export const tlsVersionOf = (socket: Socket): string | undefined =>
 export function detachConnectionHandler(
   server: Server,
   event: HttpServer['opened'],
-): (socket: Socket) => void {
+): (socket: Duplex) => void {
   const listeners = server.listeners(event);
   server.removeAllListeners(event);
   return (socket) => {

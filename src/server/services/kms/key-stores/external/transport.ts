@@ -5,13 +5,14 @@
  * Tenants choose these hosts, so the connections are always direct. A forward proxy would resolve the name
  * itself, and could reach the private addresses that `allowedAddresses` refuses.
  */
-import { constants, hash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { ClientRequest, OutgoingHttpHeaders } from 'node:http';
 import type { RequestOptions } from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
-import { createAgent, DIRECT, startRequest, TlsAgent } from '../../../../../base/net/outgoing.ts';
+import { FILTERED_CONTEXT } from '../../../../../base/net/filtered-tls.ts';
+import { createAgent, DIRECT, type Route, startRequest, TlsAgent } from '../../../../../base/net/outgoing.ts';
 import type { AllowedProxy } from '../../../../platform/service/platform.ts';
 import { allowedAddresses } from './addresses.ts';
 import { ProxyFailure } from './failures.ts';
@@ -22,6 +23,7 @@ const DEADLINE_MS = 250;
 const MAX_REPLY_BYTES = 16 * 1024;
 const IDLE_MS = 30_000;
 const MAX_IDLE_CONNECTIONS = 1024;
+const ROUTE: Route = { ...DIRECT, isUntrusted: true };
 
 export interface Network {
   /** Returns the current value of the setting `xks-allow-list`. */
@@ -64,7 +66,7 @@ class Pools extends TlsAgent {
 
   constructor(maxIdle: number) {
     // Cache no TLS sessions, because a resumed session would skip the check of the certificate.
-    super({ keepAlive: true, timeout: IDLE_MS, maxCachedSessions: 0 }, DIRECT.trust, undefined);
+    super({ keepAlive: true, timeout: IDLE_MS, maxCachedSessions: 0 }, ROUTE, undefined);
     this.#maxIdle = maxIdle;
   }
 
@@ -123,7 +125,7 @@ export class ProxyTransport {
     const deadline = performance.now() + (entry?.timeoutMs ?? DEADLINE_MS);
     const url = URL.parse(`https://${isIP(asked.host) === 6 ? `[${asked.host}]` : asked.host}`);
     if (url === null) throw new ProxyFailure('unreachable', 'its name has no address');
-    const attempt = (agent = createAgent(url, DIRECT)) =>
+    const attempt = (agent = createAgent(url, ROUTE)) =>
       exchange(startRequest(url, agent, options), asked.body, deadline);
     try {
       return await attempt(asked.pool === undefined ? undefined : this.#pools);
@@ -186,8 +188,7 @@ export class ProxyTransport {
       secureContext: createSecureContext({
         minVersion: 'TLSv1.2',
         ca: entry?.ca,
-        // Node limits renegotiation only for servers, so a proxy could demand handshakes without end.
-        secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+        ...FILTERED_CONTEXT,
       }),
     };
     this.#trust.set(entry ?? UNLISTED, trust);
