@@ -30,7 +30,7 @@ export interface Element {
 
 const NOTHING = Buffer.alloc(0);
 const LONG_TAG = 0x1f;
-/** As the first byte of a length, this value means "indefinite". Larger values count the bytes that follow. */
+/** As the first byte of a length, this means "indefinite". Larger values count the bytes that follow. */
 const LONG_LENGTH = 0x80;
 const MAX_LENGTH_BYTES = 4;
 const MAX_DEPTH = 16;

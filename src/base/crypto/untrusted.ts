@@ -75,7 +75,7 @@ function firstCertificateIn(pem: string): Buffer | undefined {
   return start < 0 || end < 0 ? undefined : Buffer.from(pem.slice(start + BEGIN.length, end), 'base64');
 }
 
-/** Whether parsing this SubjectPublicKeyInfo, and verifying a signature with it, take milliseconds at most. */
+/** Whether parsing this SubjectPublicKeyInfo, and verifying a signature with it, take only milliseconds. */
 function isBoundedKey(spki: Element | undefined): boolean {
   const [identifier, key] = membersOf(spki);
   const [algorithm, parameters] = membersOf(identifier);

@@ -17,7 +17,7 @@ function simulate(t: TestContext, travelMs = 0) {
       replies.push({ at: busyUntil + travelMs, resolve });
     });
   return {
-    /** Starts callers that each repeat a task. Returns their total time, and the duration of the last call. */
+    /** Starts callers that each repeat a task. Returns their total time, and the last call's duration. */
     start(account: string, callers: number, costMs: number) {
       const result = { usedMs: 0, lastMs: 0 };
       const repeat = async () => {
