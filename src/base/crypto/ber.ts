@@ -44,7 +44,7 @@ export const constructed = (tag: number, ...members: readonly Element[]): Elemen
 
 /** Returns the first element of the input, or undefined if it is malformed. Bytes after it are ignored. */
 export function parseBer(bytes: Uint8Array): Element | undefined {
-  return readElement(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), 0)?.element;
+  return readElement(viewOf(bytes), 'ber', 0)?.element;
 }
 
 /**
@@ -52,8 +52,8 @@ export function parseBer(bytes: Uint8Array): Element | undefined {
  * definite and minimal. No other parser can then find different boundaries in it.
  */
 export function parseDer(bytes: Uint8Array): Element | undefined {
-  const element = parseBer(bytes);
-  return element && encodeDer(element).equals(bytes) ? element : undefined;
+  const read = readElement(viewOf(bytes), 'der', 0);
+  return read?.rest.length === 0 ? read.element : undefined;
 }
 
 /** Encodes an element with definite, minimal lengths. The result is the only copy of the contents. */
@@ -71,18 +71,27 @@ export const membersOf = (element: Element | undefined): readonly Element[] =>
 export const fits = (element: Element | undefined, tag: number, size: number): element is Element =>
   element?.tag === tag && element.content.length <= size;
 
+const viewOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+
 /** Reads the element at the start of `bytes`. `rest` is what follows it. */
-function readElement(bytes: Buffer, depth: number): { element: Element; rest: Buffer } | undefined {
+function readElement(
+  bytes: Buffer,
+  rules: 'ber' | 'der',
+  depth: number,
+): { element: Element; rest: Buffer } | undefined {
   const header = readHeader(bytes);
   if (header === undefined || depth > MAX_DEPTH) return undefined;
   const { tag, length, after } = header;
+  const lengthSize = bytes.length - after.length - 1;
+  if (rules === 'der' && (length === undefined || lengthSize !== encodeLength(length).length))
+    return undefined;
   let body = after.subarray(0, length);
   if ((tag & CONSTRUCTED) === 0)
     return length === undefined ? undefined : { element: primitive(tag, body), rest: after.subarray(length) };
   const members: Element[] = [];
   // Two zero bytes end an element of indefinite length.
   while (length === undefined ? body[0] !== 0 || body[1] !== 0 : body.length > 0) {
-    const member = readElement(body, depth + 1);
+    const member = readElement(body, rules, depth + 1);
     if (member === undefined) return undefined;
     members.push(member.element);
     body = member.rest;
@@ -106,8 +115,13 @@ function readHeader(bytes: Buffer): { tag: number; length: number | undefined; a
 function piecesOf({ tag, content, members }: Element): readonly Buffer[] {
   const body = (tag & CONSTRUCTED) === 0 ? [content] : members.flatMap(piecesOf);
   const length = body.reduce((sum, piece) => sum + piece.length, 0);
+  return [Buffer.from([tag, ...encodeLength(length)]), ...body];
+}
+
+/** Returns the bytes of a length in its minimal form. */
+function encodeLength(length: number): readonly number[] {
+  if (length < LONG_LENGTH) return [length];
   const digits: number[] = [];
   for (let rest = length; rest > 0; rest >>>= 8) digits.unshift(rest & 0xff);
-  const encoded = length < LONG_LENGTH ? [length] : [LONG_LENGTH + digits.length, ...digits];
-  return [Buffer.from([tag, ...encoded]), ...body];
+  return [LONG_LENGTH + digits.length, ...digits];
 }

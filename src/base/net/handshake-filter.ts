@@ -13,7 +13,7 @@
 import { createDecipheriv, createHmac, createSecretKey, type KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { isBoundedCertificate } from '../crypto/untrusted.ts';
+import { isBoundedChain } from '../crypto/untrusted.ts';
 
 /** The types of records and of handshake messages (RFC 8446, sections 5.1 and 4; RFC 8879). */
 const records = { changeCipherSpec: 20, alert: 21, handshake: 22, encrypted: 23 } as const;
@@ -107,7 +107,9 @@ export class HandshakeFilter extends Duplex {
   }
 
   #refuse(): void {
-    const error = new Error('the TLS handshake is malformed, or has a certificate with an unsupported key');
+    const error = new Error(
+      'the TLS handshake is malformed, or has certificates that are too expensive to check',
+    );
     this.destroy(Object.assign(error, { code: 'ERR_TLS_HANDSHAKE_REFUSED' }));
   }
 
@@ -160,7 +162,7 @@ export class HandshakeFilter extends Duplex {
       const [type] = rest;
       const body = rest.subarray(MESSAGE_HEADER, MESSAGE_HEADER + rest.readUIntBE(1, 3));
       if (type === messages.compressedCertificate) return false;
-      if (type === messages.certificate && !isBoundedChain(body, isTls13)) return false;
+      if (type === messages.certificate && !acceptsCertificates(body, isTls13)) return false;
       if (type === messages.finished && isTls13) this.#stage = 'done';
       rest = rest.subarray(MESSAGE_HEADER + body.length);
     }
@@ -170,16 +172,17 @@ export class HandshakeFilter extends Duplex {
 }
 
 /** Checks a Certificate message (RFC 5246, section 7.4.2; RFC 8446, section 4.4.2). */
-function isBoundedChain(body: Buffer, isTls13: boolean): boolean {
+function acceptsCertificates(body: Buffer, isTls13: boolean): boolean {
+  const chain: Buffer[] = [];
   // TLS 1.3 adds a context before the list, and extensions after each certificate.
   let rest = splitVector(isTls13 ? splitVector(body, 1)?.rest : body, 3)?.content;
-  for (let count = 0; rest !== undefined && rest.length > 0; count += 1) {
+  while (rest !== undefined && rest.length > 0) {
     const certificate = splitVector(rest, 3);
-    if (count === MAX_CERTIFICATES || !certificate || !isBoundedCertificate(certificate.content))
-      return false;
+    if (chain.length === MAX_CERTIFICATES || certificate === undefined) return false;
+    chain.push(certificate.content);
     rest = isTls13 ? splitVector(certificate.rest, 2)?.rest : certificate.rest;
   }
-  return rest !== undefined;
+  return rest !== undefined && isBoundedChain(chain);
 }
 
 /** Splits off the bytes that follow a length of `size` bytes. Returns undefined if they are incomplete. */

@@ -19,11 +19,11 @@ import { standardLimits } from '../../../src/server/platform/api/http/listener-l
 import { ISSUER_LIMITS, issuerRoute } from '../../../src/server/platform/service/issuer-route.ts';
 import { connectToHsm } from '../../../src/server/services/kms/key-stores/cloudhsm/login.ts';
 import { ProxyTransport } from '../../../src/server/services/kms/key-stores/external/transport.ts';
-import { bytesOf, certificateOf, pemOfCertificate } from '../../support/hostile-keys.ts';
+import { bytesOf, certificateOf, namesAndConstraints, pemOfCertificate } from '../../support/hostile-keys.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 
 const HOST = 'peer.test';
-const REFUSED = /certificate with an unsupported key/;
+const REFUSED = /certificates that are too expensive to check/;
 const ordinary = certificateFor(HOST);
 /** Its explicit parameters are those of P-256, so the test's own end parses it quickly. */
 const explicit = certificateOf(
@@ -82,6 +82,25 @@ for (const [name, options] of Object.entries(variants)) {
     }
   });
 }
+
+test('a chain is refused if its names would be compared with too many name constraints', async (t) => {
+  const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const spki = publicKey.export({ format: 'der', type: 'spki' });
+  const dial = async (...counts: readonly (readonly [names: number, subtrees: number])[]) => {
+    const more = counts.map((each) =>
+      pemOfCertificate(certificateOf(spki, 'ca', namesAndConstraints(...each))),
+    );
+    const port = await listen(t, createServer({ ...ordinary, cert: ordinary.cert + more.join('') }));
+    const client = connectFiltered(createConnection(port, '127.0.0.1'), {
+      ca: ordinary.cert,
+      servername: HOST,
+    });
+    await once(client, 'secureConnect');
+    client.destroy();
+  };
+  await dial([200, 1], [1, 100]);
+  await assert.rejects(dial([600, 1], [1, 700]), REFUSED);
+});
 
 test('an external key store, a tenant’s HSM and a token issuer cannot send a hostile chain', async (t) => {
   const port = await listen(

@@ -4,6 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { after, afterEach, test } from 'node:test';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { MIB } from '../../../../src/base/lru-cache.ts';
 import { asParty } from '../../../../src/base/scheduling/party.ts';
 import { writeXml } from '../../../../src/server/platform/api/rest-xml/xml.ts';
@@ -116,6 +118,20 @@ test("an account's uploads stay within its share of the budget, and another acco
   assert.deepEqual(sizes, [4, 4, 4, 4, 4, 1]);
   store.release();
   await Promise.all(uploads);
+});
+
+test('an upload that is written byte by byte keeps nothing for each write', async () => {
+  setFlagsFromString('--expose-gc');
+  const liveBytes = (): number => {
+    runInNewContext('gc')();
+    return process.memoryUsage().heapUsed;
+  };
+  const sink = await startUpload('a', 1);
+  const before = liveBytes();
+  for (let i = 0; i < 40_000; i++) await sink.write(Buffer.of(1));
+  const grown = liveBytes() - before;
+  await sink.abort();
+  assert.ok(grown < 4 * MIB, `grew by ${grown} bytes`);
 });
 
 test('clients that stall in the middle of a body hold none of the budget', async () => {

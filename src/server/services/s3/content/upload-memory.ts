@@ -14,6 +14,7 @@ import { FairQueue } from '../../../../base/scheduling/fair-queue.ts';
 import { MemoryShares } from '../../../../base/scheduling/memory-shares.ts';
 import { currentParty } from '../../../../base/scheduling/party.ts';
 import { CHUNK_SIZE } from '../envelope/layout.ts';
+import { PACKED_MAX } from '../envelope/pack-location.ts';
 
 /** The most that an upload holds at full speed: the slots of its worker thread, and two batches. */
 const BUFFERED_BYTES = 4 * MIB;
@@ -32,7 +33,8 @@ interface UploadMemory extends Disposable {
 /** Counts an upload of about `length` bytes against the current caller's share. */
 export function countUpload(length: number): UploadMemory {
   const party = currentParty();
-  const isUnbuffered = uploads.isOverShare(party);
+  // A body that may fit in a pack is collected in any case, so it need not wait for a turn.
+  const isUnbuffered = length > PACKED_MAX && uploads.isOverShare(party);
   // A small body is held as plaintext and as ciphertext. An unbuffered one keeps at most one chunk.
   const bytes = Math.min(2 * length, isUnbuffered ? CHUNK_SIZE : BUFFERED_BYTES);
   return { isUnbuffered, [Symbol.dispose]: uploads.hold(party, bytes) };

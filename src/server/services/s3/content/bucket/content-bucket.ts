@@ -101,13 +101,29 @@ export class ContentBucket {
         onSent: (sent) => staging.recycle(sent),
       });
     let upload: Promise<unknown> | undefined;
+    // Settles the pending write if the upload ends. Racing each write with the upload would instead leave a
+    // callback in memory for every write, until the upload has ended.
+    let settleWrite: ((outcome: unknown) => void) | undefined;
+    let hasEnded = false;
     const start = (): Promise<unknown> => {
-      upload ??= prepare().then(put);
+      if (upload !== undefined) return upload;
+      upload = prepare().then(put);
+      const onEnd = (): void => {
+        hasEnded = true;
+        settleWrite?.(upload);
+      };
+      upload.then(onEnd, onEnd);
       return upload;
     };
     return {
       async write(...parts) {
-        await Promise.race([start(), new Promise((taken) => pipe.write({ parts, taken }))]);
+        const started = start();
+        await (hasEnded
+          ? started
+          : new Promise((taken) => {
+              settleWrite = taken;
+              pipe.write({ parts, taken });
+            }));
       },
       async finish() {
         pipe.end();

@@ -261,7 +261,7 @@ interface Layer extends BodyToSeal {
 
 /** Returns the layer for an upload that exceeds its share of memory (../../content/upload-memory.ts). */
 function withoutBuffers({ payload, ...body }: BodyToSeal): Layer {
-  const exactLength = body.isForm || payload.length <= PACKED_MAX ? undefined : payload.length;
+  const exactLength = body.isForm ? undefined : payload.length;
   return { ...body, payload: withPieces(payload, () => inTurns(payload)), unbuffered: { exactLength } };
 }
 
