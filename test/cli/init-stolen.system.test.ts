@@ -308,6 +308,13 @@ test('the seal was rotated once, the CA is not listed as stolen, and the tenant 
   assert.match(await run(`${RESTORE} --yes`, 2), /has data/);
 });
 
+test('an ordinary restore of the earlier backup sees the theft in the recovery folder', async () => {
+  await stop();
+  const printed = await run('backup restore run --data plain --seal safe/seal.~1~');
+  assert.match(printed, /before a reported theft/);
+  assert.doesNotMatch(printed, /promote --up-to-date/);
+});
+
 test('a stolen secret that the restore cannot replace is listed, and the exit code is 3', async () => {
   await replaceMachine();
   appendFileSync(at('safe/lockholm.yaml'), 'https-proxy: http://lockholm:hunter2@127.0.0.1:9\n');

@@ -50,14 +50,14 @@ test('the recovery key is used only if custodians must approve, and saved only i
   assert.equal(readFileSync(file, 'utf8'), CREDENTIALS);
 });
 
-test('account secure --json lists the keys that each of its calls deactivated', async (t) => {
-  const keys = ['A', 'B'].map((AccessKeyId) => ({ AccessKeyId, UserName: 'app' }));
+test('account secure --json lists the keys that each of its calls deleted', async (t) => {
+  const keys = ['A', 'B'].map((AccessKeyId) => ({ AccessKeyId, WasActive: true, UserName: 'app' }));
   const left = [...keys];
   const result = { IsSecured: true, Rights: [], RightsDigest: 'none', KeysToRotate: [] };
   const { run } = scriptServer(t, registerAccount, {
-    SecureAccount: () => ({ ...result, Deactivated: left.splice(0, 1) }),
+    SecureAccount: () => ({ ...result, Deleted: left.splice(0, 1) }),
   });
-  assert.deepEqual(JSON.parse((await run(...SECURE, '--json')).stdout), { ...result, Deactivated: keys });
+  assert.deepEqual(JSON.parse((await run(...SECURE, '--json')).stdout), { ...result, Deleted: keys });
 });
 
 test('a tenant cannot declare the jurisdiction of a provider without naming one', async (t) => {

@@ -18,6 +18,11 @@ import { namesIn } from './service.ts';
 
 export const SEAL_COPY = 'seal';
 export const SETTINGS_COPY = DEFAULT_FILE;
+/** The name under which `init --restore --stolen` keeps the earlier credentials file. */
+export const STOLEN_CREDENTIALS = 'credentials.stolen';
+
+/** Whether a folder is the recovery folder of a server that was replaced after a compromise. */
+export const showsTheft = (folder: string): boolean => existsSync(join(folder, STOLEN_CREDENTIALS));
 
 /**
  * Returns the file name for the copy of a machine's configuration. A tenant's HSM hosts can share one

@@ -236,7 +236,7 @@ test('a new snapshot under stolen material is listed, but not one under a new or
   await secure();
   const unknown = { ...stolen, keyArn: stolen.keyArn.replace(ACCOUNT, OTHER_ACCOUNT) };
   for (const [pool, dataKey] of Object.entries({ stolen, unknown, fresh: await newDataKey() }))
-    await addInRegion('snapshot', `snap-${pool}`, { pool, dataKey, state: 'completed', earlier: [] });
+    await addInRegion('snapshot', `snap-${pool}`, { pool, dataKey, state: 'completed', earlier: [], sharedWith: [] });
   const { theft } = await Collector.open(sourcesOf(kms));
   const { remaining } = await theftReport(theft ?? assert.fail());
   const snapshots = remaining.filter(({ name }) => name.startsWith('snap-'));
@@ -257,13 +257,15 @@ test('the list of an account has only its own proxies, and key stores with a sto
       keys: [],
       credentials,
     });
+    await overwriteRow(rows, 'xks-credential', `proxy-${account}`, { account, region: REGION, name: 'a' });
   }
+  await steal();
   for (const [name, credential] of Object.entries({
     'cks-stolen': { state: 'own', since: 0 },
     'cks-renewed': { state: 'own', since: nextDay() },
     'cks-disconnected': { state: 'none', since: 0 },
   }))
-    await addInRegion('key-store', name, { name, credential });
+    await addInRegion('key-store', name, { name, credential, state: 'DISCONNECTED' });
   assert.deepEqual(
     (await listed()).filter((name) => /^(proxy|cks)-/.test(name)),
     [`proxy-${ACCOUNT}`, 'cks-stolen'],

@@ -163,14 +163,6 @@ test('a resume that began before a theft was recorded does not commit', async (t
   assert.deepEqual([...(await plan()).unsecured], [account]);
 });
 
-test('a secured account is not resumed if a stolen access key was activated again', async (t) => {
-  const { rows, plan, recordTheft } = await suspendedAccount(t, 4);
-  await recordTheft();
-  assert.equal((await plan()).unsecured.size, 0);
-  await overwriteRow(rows, 'access-key', 'key', { account, type: 'Root', status: 'Active', created: 1 });
-  assert.deepEqual([...(await plan()).unsecured], [account]);
-});
-
 test('custodians can announce a recipient to a suspended account only if it must be secured first', async (t) => {
   const { rows, recordTheft } = await suspendedAccount(t);
   const { approval } = announceRootRecipient({
@@ -213,14 +205,13 @@ test('a theft also ends the access keys that a suspended account got after the r
   await check('new');
 });
 
-test('a damaged root access key blocks a resume, but not the recovery that marks its row as lost', async (t) => {
+test('a damaged record of a theft blocks a resume, but not the recovery that repairs its row', async (t) => {
   const { store, rows, plan, recordTheft } = await suspendedAccount(t, 4, {
     isRecovery: true,
     newestPoint: 'hash',
   });
   await recordTheft();
-  await overwriteRow(rows, 'access-key', 'key', { account, type: 'Root', status: 'Active', created: 5 });
-  await damageRow({ store, rows }, 'access-key', 'key');
+  await damageRow({ store, rows }, 'setting', 'theft');
   await assert.rejects(plan(), RowError);
   const suspension = new Suspension(rows);
   await suspension.load();

@@ -819,14 +819,16 @@ export interface SecureAccountRequest {
   readonly KeepRights?: string | undefined;
 }
 
-export interface DeactivatedKey {
+export interface DeletedCredential {
   readonly AccessKeyId: string;
+  readonly WasActive: boolean;
   readonly UserName?: string | undefined;
+  readonly ProxyArn?: string | undefined;
 }
 
 export interface SecureAccountResponse {
   readonly IsSecured: boolean;
-  readonly Deactivated: readonly DeactivatedKey[];
+  readonly Deleted: readonly DeletedCredential[];
   readonly Rights: readonly TheftItem[];
   readonly RightsDigest: string;
   readonly KeysToRotate: readonly string[];
@@ -1967,24 +1969,24 @@ const secureAccountRequest: StructureShape = {
   required: [],
 };
 
-const deactivatedKey: StructureShape = {
+const deletedCredential: StructureShape = {
   type: 'structure',
-  members: { AccessKeyId: text, UserName: text },
-  required: ['AccessKeyId'],
+  members: { AccessKeyId: text, WasActive: flag, UserName: text, ProxyArn: text },
+  required: ['AccessKeyId', 'WasActive'],
 };
 
-const deactivatedKeys: Shape = { type: 'list', member: deactivatedKey };
+const deletedCredentials: Shape = { type: 'list', member: deletedCredential };
 
 const secureAccountResponse: StructureShape = {
   type: 'structure',
   members: {
     IsSecured: flag,
-    Deactivated: deactivatedKeys,
+    Deleted: deletedCredentials,
     Rights: theftItems,
     RightsDigest: text,
     KeysToRotate: texts,
   },
-  required: ['IsSecured', 'Deactivated', 'Rights', 'RightsDigest', 'KeysToRotate'],
+  required: ['IsSecured', 'Deleted', 'Rights', 'RightsDigest', 'KeysToRotate'],
 };
 
 export const operations = {

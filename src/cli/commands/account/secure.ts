@@ -57,8 +57,8 @@ const defineCommand = (account: Command) =>
 type Options = OptionsOf<typeof defineCommand>;
 
 const EFFECTS = [
-  'This deactivates every access key of the account that the attacker may have, and ends its sessions.',
-  'Profiles on this machine get new keys. Other applications stop until you give them new ones.',
+  'This deletes every access key and XKS proxy credential that the attacker may have, and ends the account’s sessions.',
+  'Profiles on this machine get new keys. Other applications, and AWS if it uses a proxy, stop until you give them new ones.',
   'Until it is finished, only the new keys can change anything in the account.',
 ];
 
@@ -68,21 +68,21 @@ export function registerSecure(account: Command): void {
     const { profile, result: first } = await endStolenAccess(options);
     recordChange(
       'The access keys that were stolen',
-      'are deactivated, but the account is not secured yet. Run the command again to continue.',
+      'are deleted, but the account is not secured yet. Run the command again to continue.',
     );
     const api = new ApiClient(profile, options);
-    const withoutKey = await renewProfiles(api, profile, first.Deactivated, options);
+    const renewed = await renewProfiles(api, profile, first.Deleted, options);
     const failures = await rotateKeys(profile, first.KeysToRotate);
     // The digest confirms that the owner has reviewed the listed permissions. An empty list needs no review.
     const KeepRights = first.Rights.length === 0 ? first.RightsDigest : options.keepRights;
     const last = await api.call(model, 'SecureAccount', { KeepRights });
-    const Deactivated = [...first.Deactivated, ...last.Deactivated];
+    const Deleted = [...first.Deleted, ...last.Deleted];
     if (!last.IsSecured || failures.length > 0) process.exitCode = EXIT_UNFINISHED;
-    if (options.json) return printJson({ ...last, Deactivated });
+    if (options.json) return printJson({ ...last, Deleted });
     const rotated = first.KeysToRotate.length - failures.length;
     const lines = [
-      `Access keys deactivated: ${Deactivated.length}. KMS keys rotated: ${rotated}.`,
-      ...[...withoutKey].flatMap(([user, accessKeyId]) => newKeyLines(user, accessKeyId, options)),
+      `Credentials deleted: ${Deleted.length}. KMS keys rotated: ${rotated}.`,
+      ...replacementLines(Deleted.filter((each) => !renewed.has(each)), options),
       ...failures,
       ...(last.IsSecured
         ? [
@@ -111,17 +111,25 @@ async function resumeLines(api: ApiClient, { data }: Options): Promise<readonly 
   ];
 }
 
-/**
- * Returns the commands that replace a user's access key. The old key is deleted first, because inactive keys
- * count towards a user's limit of two.
- */
-const newKeyLines = (user: string, accessKeyId: string, options: Options) => [
-  `User ${user} needs a new access key:`,
-  ...[
-    sh`aws iam delete-access-key --user-name ${user} --access-key-id ${accessKeyId}`,
-    sh`aws iam create-access-key --user-name ${user}`,
-  ].map((step) => `  ${withTarget(step, options)}`),
-];
+/** Returns the commands that give a new credential to each IAM user and XKS proxy that has lost an active one. */
+function replacementLines(deleted: readonly model.DeletedCredential[], options: Options): readonly string[] {
+  const active = deleted.filter(({ WasActive }) => WasActive);
+  const users = new Set(active.flatMap(({ UserName }) => UserName ?? []));
+  const proxies = new Set(active.flatMap(({ ProxyArn }) => ProxyArn ?? []));
+  return [
+    ...[...users].flatMap((user) => [
+      `User ${user} needs a new access key:`,
+      `  ${withTarget(sh`aws iam create-access-key --user-name ${user}`, options)}`,
+    ]),
+    ...[...proxies].flatMap((arn) => {
+      const [name, region] = [arn.slice(arn.indexOf('/') + 1), arn.split(':')[3] ?? ''];
+      return [
+        `Proxy ${name} needs a new credential:`,
+        `  ${withTarget(sh`lockholm xks rotate ${name} --region ${region}`, options)}`,
+      ];
+    }),
+  ];
+}
 
 const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, options: Options) => [
   'The account is not secured yet. The attacker may have added these. Remove each one that you did not add:',
@@ -156,7 +164,7 @@ async function loadRootProfile(options: Options): Promise<Profile> {
 }
 
 /**
- * Deactivates the stolen access keys, after replacing the caller's own key if necessary. The new key is saved
+ * Deletes the stolen credentials, after replacing the caller's own key if necessary. The new key is saved
  * first, so that a crash cannot lock the owner out.
  */
 async function endStolenAccess(options: Options) {
@@ -210,32 +218,29 @@ async function fetchRecoveryKey(api: ApiClient, options: Options): Promise<Profi
 }
 
 /**
- * Replaces the deactivated access keys in the profiles on this machine. Returns the IAM users that have no
- * profile here, each with the ID of its deactivated key.
+ * Replaces the deleted access keys in the profiles on this machine, and returns the replaced keys. A key that
+ * was inactive is not replaced, because that would restore access that the owner had revoked.
  */
 async function renewProfiles(
   api: ApiClient,
   { credentials }: Profile,
-  deactivated: readonly model.DeactivatedKey[],
+  deleted: readonly model.DeletedCredential[],
   options: Options,
-): Promise<ReadonlyMap<string, string>> {
-  const others = new Map<string, string>();
-  for (const { AccessKeyId, UserName } of deactivated) {
+): Promise<ReadonlySet<model.DeletedCredential>> {
+  const renewed = new Set<model.DeletedCredential>();
+  for (const each of deleted) {
+    const { AccessKeyId, WasActive, UserName, ProxyArn } = each;
+    if (!WasActive || ProxyArn !== undefined) continue;
     const { files } = await findFiles(options, AccessKeyId);
-    if (UserName === undefined) await replaceKey(files, AccessKeyId, credentials);
-    else if (files.length === 0) others.set(UserName, AccessKeyId);
-    else await replaceKey(files, AccessKeyId, await renewUserKey(api, UserName, AccessKeyId));
+    if (files.length === 0) continue;
+    const key = UserName === undefined ? credentials : await createUserKey(api, UserName);
+    await replaceKey(files, AccessKeyId, key);
+    renewed.add(each);
   }
-  return others;
+  return renewed;
 }
 
-/**
- * Replaces a user's access key. The old key is deleted first, because a user can have only two access keys,
- * and the attacker may have added the second.
- */
-async function renewUserKey(api: ApiClient, UserName: string, AccessKeyId: string): Promise<ProfileKey> {
-  await api.iam('DeleteAccessKey', { UserName, AccessKeyId });
-  recordChange(`The access key ${AccessKeyId} of ${UserName}`, 'was deleted.');
+async function createUserKey(api: ApiClient, UserName: string): Promise<ProfileKey> {
   const key = (await api.iam('CreateAccessKey', { UserName }))?.one('AccessKey');
   return {
     accessKeyId: key?.one('AccessKeyId')?.text ?? '',

@@ -151,6 +151,10 @@ export const UP_TO_DATE_ADVICE = [
   'After an intrusion, never use --up-to-date, because stolen access keys would work again: see docs/operations/incident-response.md.',
 ];
 
+/** What a restore prints if its state is from before a reported theft. */
+export const PREDATES_THEFT =
+  'This state is from before a reported theft, so it has the stolen seal and access keys. The promotion records the theft again, and no account can be resumed until it is secured: see docs/operations/incident-response.md.';
+
 /**
  * Returns the shell commands that promote a restored server. If the server requires multi-party approval, the
  * commands write a request and have the approvers (custodians) sign it.

@@ -4,7 +4,7 @@
  * server/backup/restore/.
  */
 import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
@@ -35,7 +35,8 @@ import {
   settingFlags,
 } from './bucket.ts';
 import { addObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
-import { promotionCommands, UP_TO_DATE_ADVICE } from './promote.ts';
+import { showsTheft } from '../../setup/recovery-folder.ts';
+import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from './promote.ts';
 
 function defineCommand(backup: Command, settings: BackupSettings) {
   const command = addSealOptions(addBucketOptions(backup.command('restore'), settings), settings)
@@ -107,6 +108,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       backup: client?.url ?? resolve(folder),
       repository,
       isCopy: !isBucketUrl(folder) && (client !== undefined || isOffSiteRun(folder)),
+      isTheftKnown: seal !== undefined && showsTheft(dirname(seal)),
       data,
       tables,
       at,
@@ -235,6 +237,7 @@ function nextSteps(
       : [`Put your copy of the seal at ${seal}, with mode 600.`]),
     ...(generation === undefined ? [] : [`It needs generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',
+    ...(restore.predatesTheft ? [PREDATES_THEFT] : []),
     '',
   ];
   if (isFinal) return [...restored, 'To take over, unless the hand-over was cancelled:', ...replace];

@@ -30,7 +30,7 @@ import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { setMachines } from '../../installation/machine-settings.ts';
 import { describeUnusableCertificates } from '../../setup/certificates.ts';
 import type { Answers } from '../../setup/questions.ts';
-import { SEAL_COPY, SETTINGS_COPY } from '../../setup/recovery-folder.ts';
+import { SEAL_COPY, SETTINGS_COPY, showsTheft } from '../../setup/recovery-folder.ts';
 import { findServiceUser, giveToService } from '../../setup/service.ts';
 import {
   createRepository,
@@ -50,7 +50,7 @@ import { print, printNotice, quoteForShell } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../../terminal/progress.ts';
 import type { FindShares } from '../backup/bucket.ts';
-import { promotionCommands, UP_TO_DATE_ADVICE } from '../backup/promote.ts';
+import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from '../backup/promote.ts';
 import { connectToRestore } from '../backup/restore.ts';
 import { fetchKey } from '../machine/add.ts';
 import { adoptKeys, type Codes } from './enrollments.ts';
@@ -167,7 +167,7 @@ const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean 
  * backup lacks, and returns their number.
  */
 export async function restoreData(
-  { readable, backup, copy }: RestorePlan,
+  { readable, backup, copy, recovery }: RestorePlan,
   { at, isStolen = false }: Pick<RestoreOptions, 'at'> & { readonly isStolen?: boolean },
   seal: SealCheck,
 ): Promise<number> {
@@ -190,6 +190,7 @@ export async function restoreData(
       repository,
       isCopy: copy !== undefined,
       isStolen,
+      isTheftKnown: showsTheft(recovery),
       data,
       at,
       tables: allTables,
@@ -288,6 +289,7 @@ async function showNextSteps({ layout, settings, copy }: RestorePlan): Promise<v
         ].join('\n')
       : 'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
   );
-  if (copy !== undefined)
+  if (pending.predatesTheft) print(PREDATES_THEFT);
+  else if (copy !== undefined)
     print('After an intrusion, resume no account before it is secured: docs/operations/incident-response.md');
 }

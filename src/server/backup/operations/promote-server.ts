@@ -10,10 +10,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { flag, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { messageOf, validationError } from '../../../base/errors.ts';
-import { getTheft } from '../../platform/auth/theft.ts';
+import { getTheft, reportTheft } from '../../platform/auth/theft.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { markStolen } from '../../rotation/renewal.ts';
 import { backupTable, getBackup } from '../record.ts';
 import { unknownBackupsId } from '../restore/finish.ts';
 import type { RestoreRecord } from '../restore/suspension.ts';
@@ -61,6 +62,7 @@ export const promoteServer = (parts: BackupParts) =>
           UpToDate
             ? 'Declare that the old server stopped at that time, and resume all accounts.'
             : 'All later changes are lost, including revocations. Each account stays suspended until it is resumed.',
+          ...(restore.predatesTheft ? ['Record again that the seal and the data were stolen.'] : []),
         ];
         return { effects, accounts: 'all', boundTo: [] };
       },
@@ -80,6 +82,7 @@ export const promoteServer = (parts: BackupParts) =>
           joinChanges(
             restoreTable.update(restore, { ...restore.value, promoted }),
             unknown ? backupTable.delete(unknown) : {},
+            restore.value.predatesTheft ? [await reportTheft(rows, call.time), await markStolen(rows)] : [],
           ),
         );
         await suspension.load();

@@ -69,6 +69,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
         newestPoint,
         ...(pendingRestore.isRecovery && { isRecovery: true }),
         ...(pendingRestore.isCopy && { isCopy: true }),
+        ...(pendingRestore.predatesTheft && { predatesTheft: true }),
         started,
         postdatedKeys,
         ...(unmarked.length > 0 && { unmarkedAccounts: Object.fromEntries(unmarked) }),

@@ -30,6 +30,11 @@ export interface PendingRestore {
   readonly isCopy?: true;
   /** Set by `init --restore --stolen`. The first start then records the theft, and creates a new local CA. */
   readonly isStolen?: true;
+  /**
+   * Set if the restored state is from before a reported theft. The promotion then records the theft again.
+   * The first start does not, so that the operator can still copy data out with a new access key.
+   */
+  readonly predatesTheft?: true;
   /** The generation of the seal that can decrypt the data. It is absent if the seal was never rotated. */
   readonly seal?: number;
   /**

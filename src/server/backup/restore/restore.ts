@@ -56,6 +56,7 @@ import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/resto
 import { applyPlan, saveLaterCalls } from './apply-plan.ts';
 import type { RequiredContent, RequiredRef } from './content.ts';
 import { collectRequiredContent, restoreContent } from './content.ts';
+import { predatesTheft } from './later-theft.ts';
 import { lockPartialFolder, partialFolder } from './partial-folder.ts';
 import type { PendingRestore } from './pending-restore.ts';
 import { restoreProof } from './pending-restore.ts';
@@ -113,6 +114,8 @@ export interface RestoreOptions {
   readonly isRecovery?: true;
   /** Makes the first start record that the original server was stolen, and create a new local CA. */
   readonly isStolen?: boolean;
+  /** Whether the operator's files show that a theft was reported, which the backup may have no record of. */
+  readonly isTheftKnown?: boolean;
   /** Waits for the content that a running server is still copying, instead of reporting it as missing. */
   readonly waitsForContent?: true;
   /** Called before the long work, with the time that will be restored and the losses known so far. */
@@ -313,7 +316,9 @@ async function restoreRecoveryPoint(
     at === undefined || point.isLone || selection
       ? []
       : await saveLaterCalls(repository, point.hasChanges ? plan.target : plan.snapshot, files.folder);
-  const isNewest = at === undefined && !options.isCopy && !point.isLone && plan.damage.length === 0;
+  const isBeforeTheft =
+    !selection && !options.isStolen && (await predatesTheft(repository, files.folder, options));
+  const isNewest = at === undefined && !options.isCopy && !isBeforeTheft && !point.isLone && plan.damage.length === 0;
   const proofs = [plan.snapshot, plan.target, ...earlier, ...later].map((archive) =>
     restoreProof(proofRow(archive)),
   );
@@ -331,6 +336,7 @@ async function restoreRecoveryPoint(
       ...(options.isRecovery && { isRecovery: true }),
       ...(options.isCopy && { isCopy: true }),
       ...(options.isStolen && { isStolen: true }),
+      ...(isBeforeTheft && { predatesTheft: true }),
       ...(database && { store: 'filled' }),
       ...(host && volumes && { volumeHost: { id: host.id, images: volumes.images } }),
       ...(point.seal !== undefined && { seal: point.seal }),

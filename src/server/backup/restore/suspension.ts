@@ -24,7 +24,7 @@ import { joinChanges, settingTable } from '../../platform/database/table.ts';
 import type { PendingRestore } from './pending-restore.ts';
 
 export interface RestoreRecord
-  extends Pick<PendingRestore, 'id' | 'time' | 'newestPoint' | 'isRecovery' | 'isCopy'> {
+  extends Pick<PendingRestore, 'id' | 'time' | 'newestPoint' | 'isRecovery' | 'isCopy' | 'predatesTheft'> {
   /** The time of the first start, in milliseconds since the epoch. */
   readonly started: number;
   /** Restored access keys that look newer than `started`, because a clock was wrong. */

@@ -28,10 +28,11 @@ import {
 import {
   canRotateStolenMaterial,
   findExternalPermissions,
+  findStolenProxyCredentials,
   ownSignIn,
 } from '../../services/lockholm/index.ts';
 import { uploadKeyExposure, uploadTable } from '../../services/s3/index.ts';
-import { listProxies, proxyArn } from '../../services/xks/index.ts';
+import { proxyArn } from '../../services/xks/index.ts';
 import { materialsIn } from '../collect/copies/objects.ts';
 import { ignoreUnknownContent } from '../collect/copies/tallied-rows.ts';
 import { bucketKeysOf } from '../collect/secrets/bucket-keys.ts';
@@ -56,9 +57,8 @@ export interface Scope extends TheftParts {
 /** The functions that find each kind of item, in the order of the checklist. */
 const finders = [
   credentialsFile,
-  accessKeys,
+  credentials,
   rights,
-  proxyCredentials,
   keyStores,
   kmsKeys,
   buckets,
@@ -86,15 +86,21 @@ async function* credentialsFile({ rows, machine, account }: Scope): AsyncGenerat
     };
 }
 
-async function* accessKeys(scope: Scope): AsyncGenerator<TheftItem> {
-  const { stolen, account } = scope;
+/** Lists an account that is not secured, and the credentials that securing it deletes. */
+async function* credentials(scope: Scope): AsyncGenerator<TheftItem> {
+  const { rows, stolen, account } = scope;
+  if (stolen.isSecured(account)) return;
   const Steps = await securingSteps(scope, account);
-  if (!stolen.isSecured(account))
-    yield { Kind: 'account', Name: account, Why: 'The thief can act in it.', Steps };
+  yield { Kind: 'account', Name: account, Why: 'The thief can act in it.', Steps };
   for (const { id, value } of stolen.accessKeys) {
     if (value.account !== account) continue;
     const how = value.created < stolen.before ? 'The thief has' : 'The thief may have added';
-    yield { Kind: 'access-key', Name: id, Why: `${how} this key of ${value.principal}.`, Steps };
+    const what = value.status === 'Active' ? 'key' : 'inactive key';
+    yield { Kind: 'access-key', Name: id, Why: `${how} this ${what} of ${value.principal}.`, Steps };
+  }
+  for (const { id, value } of await findStolenProxyCredentials(rows, stolen.theft, account)) {
+    const Why = `The thief may have this credential of ${proxyArn(value)}.`;
+    yield { Kind: 'access-key', Name: id, Why, Steps };
   }
 }
 
@@ -104,25 +110,6 @@ async function* rights({ rows, stolen, account, machine }: Scope): AsyncGenerato
   const signIn = machine.signIn && ownSignIn(machine.signIn, account);
   for (const { Name, Why, Steps } of await findExternalPermissions(rows, account, signIn))
     yield { Kind: 'right', Name, Why: `${Why} If that is not your doing, remove it.`, Steps };
-}
-
-async function* proxyCredentials({ rows, stolen, account }: Scope): AsyncGenerator<TheftItem> {
-  for (const proxy of await listProxies(rows)) {
-    if (proxy.account !== account) continue;
-    const { name, region } = proxy;
-    const suspects = proxy.credentials.filter(({ created }) => created < stolen.accessEnded(account));
-    const Steps = [
-      ...suspects.map(({ accessKeyId }) => sh`lockholm xks revoke ${name} ${accessKeyId} --region ${region}`),
-      sh`lockholm xks rotate ${name} --region ${region}`,
-    ];
-    for (const { accessKeyId } of suspects)
-      yield {
-        Kind: 'access-key',
-        Name: accessKeyId,
-        Why: `The thief may have this credential of ${proxyArn(proxy)}.`,
-        Steps,
-      };
-  }
 }
 
 async function* keyStores({ rows, stolen, account }: Scope): AsyncGenerator<TheftItem> {

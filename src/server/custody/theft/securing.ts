@@ -21,8 +21,8 @@ type Parts = Pick<TheftParts, 'rows' | 'stolen'>;
  * access key by itself: from the operator's socket, or encrypted to a public key that the owner has
  * registered.
  */
-const needsIssuedKey = async ({ rows, stolen }: Parts, account: string): Promise<boolean> =>
-  account !== FIRST_ACCOUNT && !stolen.isSecured(account) && (await getRules(rows)) === undefined;
+const needsIssuedKey = async ({ rows }: Parts, account: string): Promise<boolean> =>
+  account !== FIRST_ACCOUNT && (await getRules(rows)) === undefined;
 
 async function isSuspended({ rows, stolen }: Parts, id: string): Promise<boolean> {
   const account = stolen.accounts.find((each) => each.id === id);
@@ -31,7 +31,7 @@ async function isSuspended({ rows, stolen }: Parts, id: string): Promise<boolean
 }
 
 /**
- * Returns the steps for the account's owner. If a restore has suspended the account, its old access keys no
+ * Returns the steps for the owner of an unsecured account. If a restore has suspended the account, its old access keys no
  * longer work, so the steps obtain a new key.
  */
 export async function securingSteps(parts: Parts, account: string): Promise<readonly string[]> {

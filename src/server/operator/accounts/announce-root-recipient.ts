@@ -12,7 +12,7 @@ import { assertDefined, parseAccountId, rootArn } from '../../../base/ids.ts';
 import { RESTORE_ROW, restoreTable, suspendingRestore } from '../../backup/restore/suspension.ts';
 import { type Account, accountTable } from '../../platform/auth/accounts.ts';
 import { accessKeysOf } from '../../platform/auth/damaged-owners.ts';
-import { accessEnded, getTheft } from '../../platform/auth/theft.ts';
+import { getTheft, isSecured } from '../../platform/auth/theft.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import {
   ageRecipient,
@@ -81,7 +81,7 @@ async function checkSuspension(rows: Rows, account: Account): Promise<readonly s
   const restore = (await rows.get(restoreTable, RESTORE_ROW))?.value;
   if (suspendingRestore(account, restore) === undefined) return [];
   const theft = await getTheft(rows);
-  if (theft === undefined || Number.isFinite(accessEnded(theft, account)))
+  if (theft === undefined || isSecured(theft, account))
     throw validationError(`Account ${account.id} is suspended, so it could not object. Resume it first.`);
   // Require the promotion, because one operator can restore a copy to a time at which the account was not yet
   // secured.

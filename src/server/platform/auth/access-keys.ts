@@ -42,7 +42,7 @@ export const accessKeyTable = defineTable<AccessKey>({
   sinceSchema: 9,
   secret: {
     kind: 'access-key-secret',
-    renewal: { byOwner: 'Clients have it. Its account creates a new key, and deactivates this one.' },
+    renewal: { byOwner: 'Clients have it. Its account creates a new key, and deletes this one.' },
   },
   backup: 'sync',
   isDeciding: true,

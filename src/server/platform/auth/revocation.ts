@@ -22,7 +22,7 @@ import { findPersonRow, isEndedByRemoval, personTable } from './people.ts';
 import type { SessionKeys } from './session.ts';
 import { expired, unrecognized } from './signature-errors.ts';
 import { hasSessionEnded } from './signer.ts';
-import { accessEnded, getTheft, isRecoveryKey, stolenBefore } from './theft.ts';
+import { derivesFromRecoveryKey, getTheft, isSecured, stolenBefore } from './theft.ts';
 
 export interface RevocationParts {
   readonly rows: Rows;
@@ -101,10 +101,9 @@ async function checkConsoleKey(rows: Rows, rowId: string): Promise<RowsChange> {
  * theft) may make changes. Otherwise an attacker who can still assume a role could hide that permission while
  * the owner reviews the account (docs/internals/decisions/theft.md).
  */
-async function isReservedForOwner(rows: Rows, { operatorCredential }: Caller, account: Account) {
+async function isReservedForOwner(rows: Rows, caller: Caller, account: Account) {
   const theft = await getTheft(rows);
-  if (theft === undefined || Number.isFinite(accessEnded(theft, account))) return false;
+  if (theft === undefined || isSecured(theft, account)) return false;
   if ((account.sessionsSince ?? 0) < stolenBefore(theft)) return false;
-  const origin = operatorCredential && (await rows.get(accessKeyTable, operatorCredential));
-  return !(origin && origin.value.account === account.id && isRecoveryKey(theft, origin));
+  return !(await derivesFromRecoveryKey(rows, theft, account.id, caller));
 }

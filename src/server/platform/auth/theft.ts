@@ -5,7 +5,8 @@
  * The time of the theft is rarely known. The attacker is therefore assumed to have every secret from before
  * the seal rotation that follows the report. That includes all access keys, with which the attacker can add
  * credentials and permissions even after the rotation. So each account has a second, later time: when its
- * owner secured it.
+ * owner secured it. Securing deletes every credential that the attacker may know, so a secured account has
+ * no stolen credential, and no call can make one valid again.
  *
  * An HSM *family* is a cluster together with the clusters that were restored from its backups.
  */
@@ -16,6 +17,7 @@ import { settingTable } from '../database/table.ts';
 import { type AccessKey, accessKeyTable } from './access-keys.ts';
 import { type Account, accountTable } from './accounts.ts';
 import { findUserKeyAccount } from './damaged-owners.ts';
+import type { CredentialOrigin } from './people.ts';
 
 /** The record of the latest theft. Times are in milliseconds since the epoch. */
 export interface Theft {
@@ -44,6 +46,10 @@ type AccountTimes = Pick<Account, 'created' | 'secured'>;
 
 const theftTable = settingTable.as<Theft>();
 const ROW_ID = 'theft';
+
+/** Whether a database row is the record of the latest theft. */
+export const isTheftRow = ({ table, id }: { readonly table: string; readonly id: string }): boolean =>
+  table === theftTable.name && id === ROW_ID;
 
 /** Returns the latest theft. Its record also covers every earlier theft. */
 export const getTheft = async (rows: Pick<Rows, 'get'>): Promise<Theft | undefined> =>
@@ -91,6 +97,10 @@ export function accessEnded(theft: Theft, { created, secured = 0 }: AccountTimes
   return secured >= rotated ? secured : Infinity;
 }
 
+/** Whether the attacker has lost access to the account. */
+export const isSecured = (theft: Theft, account: AccountTimes): boolean =>
+  Number.isFinite(accessEnded(theft, account));
+
 /**
  * Returns the latest time at which one of these accounts was secured. Unsecured accounts are ignored. Returns
  * 0 if there was no theft.
@@ -132,36 +142,49 @@ export const isRecoveryKey = (theft: Theft, { id, value }: Stored<AccessKey>): b
   value.type === 'Root' && value.operatorCredential === id && value.created >= stolenBefore(theft);
 
 /**
- * Returns the accounts' active access keys that were stolen, or that the attacker may have created. Rejects
- * with RowError if a damaged key may belong to one of the accounts.
+ * Returns whether a credential is a recovery key of the account, or was created with one, directly or through
+ * other credentials. A recovery key of another account does not count: a role session inherits the origin of
+ * its caller, who may be an attacker with a recovery key for an account of their own.
+ */
+export async function derivesFromRecoveryKey(
+  rows: Rows,
+  theft: Theft,
+  account: string,
+  { operatorCredential }: CredentialOrigin,
+): Promise<boolean> {
+  const origin = operatorCredential ? await rows.get(accessKeyTable, operatorCredential) : undefined;
+  return origin?.value.account === account && isRecoveryKey(theft, origin);
+}
+
+/**
+ * Returns the accounts' access keys that were stolen, or that the attacker may have created. Inactive keys
+ * count too, because `UpdateAccessKey` would make them valid again. Rejects with RowError if a damaged key
+ * may belong to one of the accounts that are not secured.
  */
 export async function findStolenAccessKeys(
   rows: Rows,
   theft: Theft,
   accounts: readonly Account[],
 ): Promise<readonly Stored<AccessKey>[]> {
-  const ends = new Map(accounts.map((account) => [account.id, accessEnded(theft, account)]));
-  const suspects: Stored<AccessKey>[] = [];
-  const recoveryKeys = new Map<string | undefined, string>();
+  const unsecured = new Set<string>(accounts.flatMap((each) => (isSecured(theft, each) ? [] : each.id)));
+  if (unsecured.size === 0) return [];
   async function mayBeTheirs(id: string): Promise<boolean> {
     const owner = await findUserKeyAccount(rows, id);
-    return accounts.some((account) => account.id === (owner ?? account.id));
+    return owner === undefined || unsecured.has(owner);
   }
+  const stolen: Stored<AccessKey>[] = [];
   for await (const key of scanConcerning(rows, accessKeyTable, '', mayBeTheirs)) {
-    if (isRecoveryKey(theft, key)) recoveryKeys.set(key.id, key.value.account);
-    if (key.value.status === 'Active' && key.value.created < (ends.get(key.value.account) ?? 0))
-      suspects.push(key);
+    const { account } = key.value;
+    if (unsecured.has(account) && !(await derivesFromRecoveryKey(rows, theft, account, key.value)))
+      stolen.push(key);
   }
-  // Trust only a recovery key of the same account. A role session inherits the origin of its caller, who may
-  // be an attacker with a recovery key for another account.
-  return suspects.filter(({ value }) => recoveryKeys.get(value.operatorCredential) !== value.account);
+  return stolen;
 }
 
 /**
- * Returns the ids of the accounts in which the attacker can act, or could if they were not suspended: those
- * that are not secured, and those in which a stolen access key was activated again. A commit that relies on
- * the result MUST include `unchanged`, so that it conflicts with the report of a new theft. Rejects with
- * RowError if a damaged row may hide a stolen key.
+ * Returns the ids of the accounts that are not secured. The attacker can act in them, or could if they were
+ * not suspended. A commit that relies on the result MUST include `unchanged`, so that it conflicts with the
+ * report of a new theft.
  */
 export async function findUnsecuredAccounts(
   rows: Rows,
@@ -169,12 +192,6 @@ export async function findUnsecuredAccounts(
 ): Promise<{ readonly ids: ReadonlySet<string>; readonly unchanged: RowsChange }> {
   if (accounts.length === 0) return { ids: new Set(), unchanged: {} };
   const stored = await rows.get(theftTable, ROW_ID);
-  const unchanged = expectTheft(stored);
-  if (stored === undefined) return { ids: new Set(), unchanged };
-  const theft = stored.value;
-  const ids = new Set([
-    ...accounts.filter((account) => accessEnded(theft, account) === Infinity).map(({ id }) => id),
-    ...(await findStolenAccessKeys(rows, theft, accounts)).map(({ value }) => value.account),
-  ]);
-  return { ids, unchanged };
+  const unsecured = stored === undefined ? [] : accounts.filter((each) => !isSecured(stored.value, each));
+  return { ids: new Set(unsecured.map(({ id }) => id)), unchanged: expectTheft(stored) };
 }

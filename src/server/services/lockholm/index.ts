@@ -46,6 +46,7 @@ import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 export { ownSignIn } from './people/own-sign-in.ts';
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
 export { findExternalPermissions } from './theft/external-permissions.ts';
+export { findStolenProxyCredentials } from './theft/stolen-credentials.ts';
 export { canRotateStolenMaterial } from './theft/stolen-keys.ts';
 
 /**

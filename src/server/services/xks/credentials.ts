@@ -14,6 +14,7 @@ import { XKS_PRINCIPAL } from '../../platform/auth/principal-of.ts';
 import type { CredentialKind } from '../../platform/auth/sigv4/signing-keys.ts';
 import { toAccountOfRow } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import { type ProxyName, proxyArn, proxyRowId, proxyTable } from './proxies.ts';
 
@@ -65,6 +66,15 @@ export async function newCredential(engine: Engine, { account, region, name }: P
     token: Buffer.from(token).toString('base64'),
   });
   return { accessKeyId, secret, change };
+}
+
+/** Yields the credentials of an account's proxies in all Regions. Rejects with RowError if one is damaged. */
+export async function* listCredentials(rows: Rows, account: string): AsyncGenerator<Stored<ProxyCredential>> {
+  for await (const { value: proxy } of scanAll(rows, proxyTable, `${account}/`))
+    for (const { accessKeyId } of proxy.credentials) {
+      const credential = await rows.get(credentialTable, accessKeyId);
+      if (credential !== undefined) yield credential;
+    }
 }
 
 /** Returns a credential's creation time from its proxy's row, or 0 if the proxy has just been deleted. */

@@ -187,7 +187,7 @@ describe('names, ARNs and unique ids', async () => {
 
   test("a root user's access key can be deleted, although no user lists it", async () => {
     const stored = (await rows.get(accessKeyTable, accessKeyId)) ?? assert.fail();
-    await rows.commit(await accessKeyDeletion(stored, directory));
+    await rows.commit(await accessKeyDeletion([stored], directory));
     assert.equal(await rows.get(accessKeyTable, accessKeyId), undefined);
   });
 });

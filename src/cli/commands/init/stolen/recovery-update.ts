@@ -15,7 +15,7 @@ import { COMPANY } from '../../../../server/operator/custody/company.ts';
 import { authorityPath } from '../../../../server/operator/tls/authority-files.ts';
 import { credentialsIn, parseSection } from '../../../../server/platform/bucket/aws-files.ts';
 import { callOperator } from '../../../client/operator-client.ts';
-import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from '../../../setup/recovery-folder.ts';
+import { recoveryFiles, SEAL_COPY, SETTINGS_COPY, STOLEN_CREDENTIALS } from '../../../setup/recovery-folder.ts';
 import { clientLines, ensureFile, PRIVATE, readServiceFile } from '../../../setup/steps.ts';
 import type { RestorePlan } from '../restore-plan.ts';
 import { findGeneration } from './seals.ts';
@@ -85,7 +85,7 @@ export async function replaceProfiles(
   const header = `# Written by the restore ${id}, after a compromise.\n`;
   const before = await readFileIfExists(path);
   if (before?.startsWith(header)) return;
-  if (before !== undefined) await keepCopy(`${path}.stolen`, await readFile(path));
+  if (before !== undefined) await keepCopy(join(recovery, STOLEN_CREDENTIALS), await readFile(path));
   const sections: string[] = [];
   for (const AccountId of accounts) {
     const name = AccountId === FIRST_ACCOUNT ? {} : { Name: COMPANY };

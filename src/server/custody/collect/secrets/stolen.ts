@@ -5,7 +5,6 @@
  * disagree.
  */
 
-import type { AccountId } from '../../../../base/ids.ts';
 import { toIsoTime } from '../../../../custody/basis.ts';
 import type { AccessKey } from '../../../platform/auth/access-keys.ts';
 import type { Account } from '../../../platform/auth/accounts.ts';
@@ -39,7 +38,7 @@ export interface TheftParts {
 interface StolenParts {
   readonly theft: Theft;
   readonly accounts: readonly Account[];
-  /** The active access keys that the thief may have. */
+  /** The access keys that the thief may have, whatever their status. */
   readonly accessKeys: readonly Stored<AccessKey>[];
   /** The clusters whose files the thief can decrypt or that it may have created, including deleted ones. */
   readonly clusters: readonly ClusterRecord[];
@@ -98,9 +97,6 @@ export class Stolen {
 
   isSecured = (account: string): boolean => Number.isFinite(this.accessEnded(account));
 
-  canActIn = (account: AccountId | string): boolean =>
-    !this.isSecured(account) || this.accessKeys.some(({ value }) => value.account === account);
-
   /**
    * Whether the thief has a material. Material that was imported while the thief could call the APIs counts,
    * because the thief may have supplied it.
@@ -151,7 +147,7 @@ export class Stolen {
 
 /** Returns a warning for every answer, for as long as the thief can call the APIs. */
 export function theftWarnings(stolen: Stolen | undefined): readonly string[] {
-  if (stolen === undefined || !stolen.accounts.some(({ id }) => stolen.canActIn(id))) return [];
+  if (stolen === undefined || stolen.accounts.every(({ id }) => stolen.isSecured(id))) return [];
   return [
     `The operator reported on ${toIsoTime(stolen.theft.reported)} that the seal and the data were stolen. The thief can act in an account until its owner runs: ${SECURE_ACCOUNT}`,
   ];

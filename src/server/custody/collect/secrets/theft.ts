@@ -76,11 +76,11 @@ function credentialFacts(
   stolen: Stolen,
   { id, credentials }: AccountCredentials,
 ): readonly FactWithoutBasis[] {
-  if (stolen.isKnown(id)) return stolen.canActIn(id) ? [keeps(credentialName(id))] : [];
+  if (stolen.isKnown(id)) return stolen.isSecured(id) ? [] : [keeps(credentialName(id))];
   // The server has only an issuer's public keys, and refuses the tokens from before the seal was rotated.
   if (issuerOfParty(id) !== undefined) return [];
   if (credentials.length === 0) return [doubt('may have the access keys of another account', ASK_OPERATOR)];
-  const isStolen = credentials.some(({ account, created }) => created < stolen.accessEnded(account));
+  const isStolen = credentials.some(({ account }) => !stolen.isSecured(account));
   return isStolen ? [keeps(credentialName(id))] : [];
 }
 

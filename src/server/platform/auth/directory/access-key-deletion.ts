@@ -7,15 +7,18 @@ import { joinChanges } from '../../database/table.ts';
 import { type AccessKey, accessKeyTable } from '../access-keys.ts';
 import type { Directory } from './directory.ts';
 
-/** Returns the change that deletes an access key and removes it from its user's list. */
+/** Returns the change that deletes access keys and removes them from their users' lists. */
 export async function accessKeyDeletion(
-  stored: Stored<AccessKey>,
+  keys: readonly Stored<AccessKey>[],
   directory: Directory,
 ): Promise<RowsChange> {
-  const { id, value } = stored;
-  const user = value.user === undefined ? undefined : await directory.byId('user', value.user);
-  const deletion = accessKeyTable.delete(stored);
-  if (user === undefined) return deletion;
-  const accessKeys = user.value.accessKeys.filter((each) => each !== id);
-  return joinChanges(await directory.change('user', user, { accessKeys }), deletion);
+  const changes = keys.map(accessKeyTable.delete);
+  const deleted = new Set(keys.map(({ id }) => id));
+  for (const userId of new Set(keys.flatMap(({ value }) => value.user ?? []))) {
+    const user = await directory.byId('user', userId);
+    if (user === undefined) continue;
+    const accessKeys = user.value.accessKeys.filter((id) => !deleted.has(id));
+    changes.push(await directory.change('user', user, { accessKeys }));
+  }
+  return joinChanges(changes);
 }

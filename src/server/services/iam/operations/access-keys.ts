@@ -144,7 +144,7 @@ export const deleteAccessKey = operation('DeleteAccessKey', {
   async run({ AccessKeyId }, call, user, iam) {
     protectRootKeys(user, call);
     const key = await requireKey(AccessKeyId, user, call, iam);
-    await call.commit(await accessKeyDeletion(key, iam.directory));
+    await call.commit(await accessKeyDeletion([key], iam.directory));
   },
 });
 

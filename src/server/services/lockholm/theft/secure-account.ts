@@ -14,19 +14,17 @@ import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
 import { encryptToRecipient } from '../../../../base/crypto/age.ts';
 import { accessDenied, ServiceError, validationError } from '../../../../base/errors.ts';
 import { type AccountId, assertDefined } from '../../../../base/ids.ts';
-import { type AccessKey, accessKeyTable, newRootAccessKey } from '../../../platform/auth/access-keys.ts';
+import { accessKeyTable, newRootAccessKey } from '../../../platform/auth/access-keys.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';
-import { userTable } from '../../../platform/auth/directory/entity.ts';
 import { issueRootKeyCommand, secureWithIssuedKeyCommands } from '../../../platform/auth/root-key-steps.ts';
 import {
-  accessEnded,
-  findStolenAccessKeys,
   getTheft,
   isRecoveryKey,
+  isSecured,
   stolenBefore,
   type Theft,
 } from '../../../platform/auth/theft.ts';
-import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll, scanConcerning } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { findConfirmedRecipient } from '../../../platform/service/custodians/recipients.ts';
@@ -43,6 +41,7 @@ import {
   findExternalPermissions,
   findUnconfirmedRecipient,
 } from './external-permissions.ts';
+import { planDeletion } from './stolen-credentials.ts';
 import { canRotateStolenMaterial } from './stolen-keys.ts';
 
 const operation = operationsOf<typeof model, Pick<Parts, 'rows' | 'engine' | 'clock' | 'guard' | 'live'>>();
@@ -60,7 +59,7 @@ async function loadTheft({ caller, account }: ServiceCall, rows: Rows) {
   const key = isRoot && caller.accessKeyId && (await rows.get(accessKeyTable, caller.accessKeyId));
   if (!key) throw accessDenied('This needs a root access key. Use the profile whose name ends in -root.');
   const stored = assertDefined(await rows.get(accountTable, account), 'account');
-  return { theft, key, stored, isSecured: Number.isFinite(accessEnded(theft, stored.value)) };
+  return { theft, key, stored, wasSecured: isSecured(theft, stored.value) };
 }
 
 async function noConfirmedRecipient(rows: Rows, account: AccountId): Promise<ServiceError> {
@@ -83,8 +82,8 @@ export const createRecoveryKey = operation('CreateRecoveryKey', {
   audit: [],
   async run(_input, call, _, { rows, engine, clock, guard }) {
     const { account } = call;
-    const { stored, isSecured } = await loadTheft(call, rows);
-    if (isSecured) throw validationError('The account is secured already.');
+    const { stored, wasSecured } = await loadTheft(call, rows);
+    if (wasSecured) throw validationError('The account is secured already.');
     const recipient = await findConfirmedRecipient(rows, account, await guard.trustedTime(call.time));
     if (recipient === undefined) throw await noConfirmedRecipient(rows, account);
     const { accessKeyId, secret, change } = await newRootAccessKey(engine, clock, account, 'recovery');
@@ -96,10 +95,10 @@ export const createRecoveryKey = operation('CreateRecoveryKey', {
 });
 
 /**
- * Deactivates every stolen access key and ends every session in one commit, so that the attacker keeps no
+ * Deletes every stolen credential and ends every session in one commit, so that the attacker keeps no
  * credential with which to restore the others. From then on only the owner can change the account
  * (platform/auth/revocation.ts). The account counts as secured after a further call, if that call finds no
- * stolen key, and finds exactly the external permissions that the owner has reviewed.
+ * stolen credential, and finds exactly the external permissions that the owner has reviewed.
  */
 export const secureAccount = operation('SecureAccount', {
   on: noResource,
@@ -108,43 +107,31 @@ export const secureAccount = operation('SecureAccount', {
   audit: ['KeepRights'],
   async run({ KeepRights }, call, _, { rows, clock, guard, live }) {
     const { account } = call;
-    const { theft, key, stored, isSecured: wasSecured } = await loadTheft(call, rows);
-    const stolenKeys = await findStolenAccessKeys(rows, theft, [stored.value]);
-    if (wasSecured ? stolenKeys.some(({ id }) => id === key.id) : !isRecoveryKey(theft, key))
+    const { theft, key, stored, wasSecured } = await loadTheft(call, rows);
+    if (!wasSecured && !isRecoveryKey(theft, key))
       throw new ServiceError('StolenCredentialException', 'The attacker may have this access key too.');
-    const rights = wasSecured
-      ? []
-      : [
-          ...(await findExternalPermissions(rows, account, ownSignIn(live.current, account))),
-          ...(await findUnconfirmedRecipient(rows, account, await guard.trustedTime(call.time))),
-        ];
+    const KeysToRotate = await findKeysToRotate(rows, theft, account);
+    if (wasSecured) {
+      call.record.responseElements = { isSecured: true, deleted: 0 };
+      return { IsSecured: true, Deleted: [], Rights: [], RightsDigest: digestOfPermissions([]), KeysToRotate };
+    }
+    const { deleted, change } = await planDeletion(rows, theft, stored.value);
+    const rights = [
+      ...(await findExternalPermissions(rows, account, ownSignIn(live.current, account))),
+      ...(await findUnconfirmedRecipient(rows, account, await guard.trustedTime(call.time))),
+    ];
     const RightsDigest = digestOfPermissions(rights);
     const partners = await findStolenPartners(rows, theft, account, rights);
-    const isShutOut = stolenKeys.length === 0 && partners.every((id) => id === undefined);
+    const isShutOut = deleted.length === 0 && partners.every((id) => id === undefined);
     // True if an earlier call has already ended the sessions from before the theft.
     const hasBegun = (stored.value.sessionsSince ?? 0) >= stolenBefore(theft);
-    const isConfirmed = !wasSecured && hasBegun && isShutOut && KeepRights === RightsDigest;
-    const output = {
-      IsSecured: wasSecured || isConfirmed,
-      Deactivated: await Array.fromAsync(stolenKeys, (each) => describeKey(rows, each)),
-      Rights: rights.map((right, index) => describePermission(right, partners[index])),
-      RightsDigest,
-      KeysToRotate: await findKeysToRotate(rows, theft, account),
-    };
+    const IsSecured = hasBegun && isShutOut && KeepRights === RightsDigest;
     const now = clock.now();
-    call.record.responseElements = { isSecured: output.IsSecured, deactivated: stolenKeys.length };
-    if (wasSecured && stolenKeys.length === 0) return output;
-    await call.commit(
-      joinChanges(
-        accountTable.update(stored, {
-          ...stored.value,
-          sessionsSince: now,
-          ...(isConfirmed && { secured: now }),
-        }),
-        stolenKeys.map((each) => accessKeyTable.update(each, { ...each.value, status: 'Inactive' })),
-      ),
-    );
-    return output;
+    const updated = { ...stored.value, sessionsSince: now, ...(IsSecured && { secured: now }) };
+    call.record.responseElements = { isSecured: IsSecured, deleted: deleted.length };
+    await call.commit(joinChanges(accountTable.update(stored, updated), change));
+    const Rights = rights.map((right, index) => describePermission(right, partners[index]));
+    return { IsSecured, Deleted: deleted, Rights, RightsDigest, KeysToRotate };
   },
 });
 
@@ -168,10 +155,7 @@ async function findStolenPartners(
   const ids = new Set(admitted.flat().filter((id) => id !== own));
   const found = await Array.fromAsync(scanConcerning(rows, accountTable, '', (id) => ids.has(id)));
   const partners = found.filter(({ id }) => ids.has(id)).map(({ value }) => value);
-  const stolen = new Set<string | undefined>([
-    ...partners.flatMap((each) => (Number.isFinite(accessEnded(theft, each)) ? [] : each.id)),
-    ...(await findStolenAccessKeys(rows, theft, partners)).map(({ value }) => value.account),
-  ]);
+  const stolen = new Set<string | undefined>(partners.flatMap((each) => (isSecured(theft, each) ? [] : each.id)));
   return admitted.map((accounts) => accounts.find((id) => stolen.has(id)));
 }
 
@@ -182,11 +166,6 @@ function describePermission(
   if (stolenPartner === undefined) return { Kind: 'right', Name, Why, Steps };
   const obstacle = `You can keep this only after the owner of account ${stolenPartner} has finished lockholm account secure, because the attacker can act there. If you cannot wait, remove it and add it again afterwards.`;
   return { Kind: 'right', Name, Why: `${Why} ${obstacle}`, Steps };
-}
-
-async function describeKey(rows: Rows, { id, value }: Stored<AccessKey>) {
-  const user = value.user === undefined ? undefined : await rows.get(userTable, value.user);
-  return { AccessKeyId: id, ...(user && { UserName: user.value.name }) };
 }
 
 async function findKeysToRotate(rows: Rows, theft: Theft, account: AccountId): Promise<readonly string[]> {

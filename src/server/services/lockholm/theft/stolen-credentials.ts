@@ -1,0 +1,62 @@
+/**
+ * Finds and deletes the long-term credentials of an account that the attacker may know after a theft of the
+ * server: access keys, and the credentials of external key store (XKS) proxies.
+ *
+ * They are deleted and not deactivated, because anything that sets a key's status would undo a deactivation.
+ * Terraform, for example, activates an inactive key to correct drift.
+ */
+
+import type { DeletedCredential } from '../../../../base/aws/shapes/lockholm.ts';
+import type { AccessKey } from '../../../platform/auth/access-keys.ts';
+import type { Account } from '../../../platform/auth/accounts.ts';
+import { accessKeyDeletion } from '../../../platform/auth/directory/access-key-deletion.ts';
+import { Directory } from '../../../platform/auth/directory/directory.ts';
+import { userTable } from '../../../platform/auth/directory/entity.ts';
+import { derivesFromRecoveryKey, findStolenAccessKeys, type Theft } from '../../../platform/auth/theft.ts';
+import type { Rows, RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { listCredentials, type ProxyCredential, proxyArn, revocationOf } from '../../xks/index.ts';
+
+/**
+ * Returns the XKS credentials of an unsecured account that were stolen, or that the attacker may have created.
+ * Rejects with RowError if one of the account's proxies or credentials is damaged.
+ */
+export async function findStolenProxyCredentials(
+  rows: Rows,
+  theft: Theft,
+  account: string,
+): Promise<readonly Stored<ProxyCredential>[]> {
+  const stolen: Stored<ProxyCredential>[] = [];
+  for await (const credential of listCredentials(rows, account))
+    if (!(await derivesFromRecoveryKey(rows, theft, account, credential.value))) stolen.push(credential);
+  return stolen;
+}
+
+/** Returns the change that deletes the stolen credentials of an unsecured account, and describes them. */
+export async function planDeletion(
+  rows: Rows,
+  theft: Theft,
+  account: Account,
+): Promise<{ readonly deleted: readonly DeletedCredential[]; readonly change: RowsChange }> {
+  const keys = await findStolenAccessKeys(rows, theft, [account]);
+  const ofProxies = await findStolenProxyCredentials(rows, theft, account.id);
+  return {
+    deleted: [
+      ...(await Array.fromAsync(keys, (key) => describeKey(rows, key))),
+      ...ofProxies.map(({ id, value }) => ({ AccessKeyId: id, WasActive: true, ProxyArn: proxyArn(value) })),
+    ],
+    change: joinChanges(
+      await accessKeyDeletion(keys, new Directory(rows)),
+      await revocationOf(rows, ofProxies),
+    ),
+  };
+}
+
+async function describeKey(rows: Rows, { id, value }: Stored<AccessKey>): Promise<DeletedCredential> {
+  const user = value.user === undefined ? undefined : await rows.get(userTable, value.user);
+  return {
+    AccessKeyId: id,
+    WasActive: value.status === 'Active',
+    ...(user && { UserName: user.value.name }),
+  };
+}
