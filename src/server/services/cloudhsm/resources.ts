@@ -3,6 +3,10 @@
  * tags and policies, and authorizes calls on them.
  */
 
+import type { Target } from '../../../base/aws/call.ts';
+import type { Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
+import type { AccountId } from '../../../base/ids.ts';
+import { tagCondition } from '../../platform/auth/tag-conditions.ts';
 import type { Resolver } from '../../platform/service/operation.ts';
 import { existing, noResource } from '../../platform/service/resolvers.ts';
 import { type ResourceType, regionalResource, type TagAccess } from '../../platform/service/resource.ts';
@@ -79,3 +83,13 @@ export const clusterOrBackup: Resolver<{ readonly ResourceId: string }, Tagged, 
   const { targets, resolved } = await existing(type, 'ResourceId')(input, ...rest);
   return { targets, resolved: () => ({ kind, stored: resolved() }) as Tagged };
 };
+
+/** Returns the permission that the creation of a cluster or backup needs in addition if it has tags. */
+export function taggingTargets(
+  resource: string,
+  account: AccountId,
+  tags: readonly Tag[],
+): readonly Target[] {
+  const conditions = (key: string) => tagCondition(key, { resource: tags, added: tags, removed: undefined });
+  return tags.length === 0 ? [] : [{ action: 'cloudhsm:TagResource', resource, account, conditions }];
+}

@@ -1,7 +1,5 @@
-import type { Target } from '../../../../base/aws/call.ts';
 import type { CopyBackupToRegionRequest, Tag } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import { parseRegion, type Region } from '../../../../base/ids.ts';
-import { tagCondition } from '../../../platform/auth/tag-conditions.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -13,7 +11,7 @@ import { type CloudHsm, operation } from '../cloudhsm.ts';
 import { hsmLimitTable } from '../clusters.ts';
 import { invalidRequest } from '../errors.ts';
 import { backupArn, newId } from '../ids.ts';
-import { backupResource } from '../resources.ts';
+import { backupResource, taggingTargets } from '../resources.ts';
 import { requireNoReservedTags, requireValidTags } from '../tags.ts';
 
 /** The most backup copies in one account. Copies never expire, and each can take 64 MiB on every HSM host. */
@@ -44,13 +42,7 @@ const onBothRegions: Resolver<CopyBackupToRegionRequest, Copy, CloudHsm> = async
   const { targets, resolved } = await existing(backupResource, 'BackupId')(input, call, parts, action);
   const id = newId('backup');
   const tags = input.TagList ?? (await parts.backups.get(call, input.BackupId))?.value.tags ?? [];
-  const tagging: Target = {
-    action: 'cloudhsm:TagResource',
-    resource: backupArn({ account, region }, id),
-    account,
-    conditions: (key) => tagCondition(key, { resource: tags, added: tags, removed: undefined }),
-  };
-  const inDestination = [...targets, ...(tags.length > 0 ? [tagging] : [])];
+  const inDestination = [...targets, ...taggingTargets(backupArn({ account, region }, id), account, tags)];
   return {
     targets: [...targets, ...inDestination.map((target) => ({ ...target, region }))],
     resolved: () => ({ source: resolved(), region, id, tags }),

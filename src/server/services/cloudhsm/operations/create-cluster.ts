@@ -1,7 +1,6 @@
-import type { Resolution } from '../../../../base/aws/call.ts';
+import type { Resolution, Target } from '../../../../base/aws/call.ts';
 import type { CreateClusterRequest } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import type { AccountId } from '../../../../base/ids.ts';
-import type { MaybePromise } from '../../../../base/scheduling/maybe-promise.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { existing, noResource } from '../../../platform/service/resolvers.ts';
@@ -13,7 +12,7 @@ import { describeCluster } from '../cluster/describe.ts';
 import { type ClusterRecord, clusterRowId, clusterTable } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 import { clusterArn, newId } from '../ids.ts';
-import { backupResource } from '../resources.ts';
+import { backupResource, taggingTargets } from '../resources.ts';
 import { chosenDevice } from '../rules/device.ts';
 import { requireAnyHost } from '../rules/machine.ts';
 import {
@@ -32,10 +31,7 @@ import { chosenMode, requireValidNetworks, requireValidTags } from '../tags.ts';
  * initialization.
  */
 export const createCluster = operation('CreateCluster', {
-  on: (input, ...rest): MaybePromise<Resolution<() => StoredBackup | null>> =>
-    input.SourceBackupId === undefined
-      ? noResource(input, ...rest)
-      : onSource({ ...input, id: input.SourceBackupId }, ...rest),
+  on: plan,
   accepts: 'all',
   readOnly: false,
   audit: [
@@ -47,8 +43,9 @@ export const createCluster = operation('CreateCluster', {
     'SubnetIds',
     'TagList',
   ],
-  async run(input, call, backup, parts) {
-    const cluster = newCluster(input, call, backup, parts);
+  async run(input, call, planned, parts) {
+    const { backup } = planned;
+    const cluster = newCluster(input, call, planned, parts);
     const counted = await parts.clusters.counted(call);
     if (counted.clusters >= MAX_CLUSTERS)
       throw invalidRequest(
@@ -69,10 +66,37 @@ export const createCluster = operation('CreateCluster', {
   },
 });
 
+interface Plan {
+  readonly id: ClusterRecord['id'];
+  readonly backup: StoredBackup | null;
+}
+
+/**
+ * Chooses the cluster's id, looks up the backup, and lists the permissions to check. With tags, the caller
+ * also needs `cloudhsm:TagResource` (Service Authorization Reference, "Actions defined by AWS CloudHSM").
+ */
+async function plan(
+  input: CreateClusterRequest,
+  call: CloudHsmCall,
+  parts: CloudHsm,
+  action: string,
+): Promise<Resolution<() => Plan> & { readonly journalled: readonly Target[] }> {
+  const { SourceBackupId, TagList = [] } = input;
+  const { targets, resolved } = await (SourceBackupId === undefined
+    ? noResource(input, call, parts, action)
+    : existing(backupResource, 'id')({ ...input, id: SourceBackupId }, call, parts, action));
+  const id = newId('cluster');
+  return {
+    targets: [...targets, ...taggingTargets(clusterArn(call, id), call.account, TagList)],
+    journalled: targets,
+    resolved: () => ({ id, backup: resolved() }),
+  };
+}
+
 function newCluster(
   input: CreateClusterRequest,
   call: CloudHsmCall,
-  backup: StoredBackup | null,
+  { id, backup }: Plan,
   parts: CloudHsm,
 ): ClusterRecord {
   const { HsmType, TagList = [] } = input;
@@ -89,7 +113,6 @@ function newCluster(
     );
   requireAnyHost(call.account, parts.host);
   const device = chosenDevice(TagList, call.account, source, parts);
-  const id = newId('cluster');
   return {
     account: call.account,
     region: call.region,
@@ -121,5 +144,3 @@ function recordRestore(backup: StoredBackup, account: AccountId): RowsChange {
   const { account: owner, restoredBy = [] } = backup.value;
   return account === owner ? {} : putBackup(backup, { restoredBy: [...new Set([...restoredBy, account])] });
 }
-
-const onSource = existing(backupResource, 'id');
