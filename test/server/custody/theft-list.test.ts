@@ -236,7 +236,13 @@ test('a new snapshot under stolen material is listed, but not one under a new or
   await secure();
   const unknown = { ...stolen, keyArn: stolen.keyArn.replace(ACCOUNT, OTHER_ACCOUNT) };
   for (const [pool, dataKey] of Object.entries({ stolen, unknown, fresh: await newDataKey() }))
-    await addInRegion('snapshot', `snap-${pool}`, { pool, dataKey, state: 'completed', earlier: [], sharedWith: [] });
+    await addInRegion('snapshot', `snap-${pool}`, {
+      pool,
+      dataKey,
+      state: 'completed',
+      earlier: [],
+      sharedWith: [],
+    });
   const { theft } = await Collector.open(sourcesOf(kms));
   const { remaining } = await theftReport(theft ?? assert.fail());
   const snapshots = remaining.filter(({ name }) => name.startsWith('snap-'));

@@ -82,7 +82,10 @@ export function registerSecure(account: Command): void {
     const rotated = first.KeysToRotate.length - failures.length;
     const lines = [
       `Credentials deleted: ${Deleted.length}. KMS keys rotated: ${rotated}.`,
-      ...replacementLines(Deleted.filter((each) => !renewed.has(each)), options),
+      ...replacementLines(
+        Deleted.filter((each) => !renewed.has(each)),
+        options,
+      ),
       ...failures,
       ...(last.IsSecured
         ? [

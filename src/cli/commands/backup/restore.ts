@@ -19,6 +19,7 @@ import { addStoreOptions } from '../../client/database.ts';
 import { filesBeside, findInstalledFile } from '../../installation/layout.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import { findSettingsFile, SYSTEM_FILE } from '../../installation/settings-file.ts';
+import { showsTheft } from '../../setup/recovery-folder.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
@@ -35,7 +36,6 @@ import {
   settingFlags,
 } from './bucket.ts';
 import { addObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
-import { showsTheft } from '../../setup/recovery-folder.ts';
 import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from './promote.ts';
 
 function defineCommand(backup: Command, settings: BackupSettings) {

@@ -318,7 +318,8 @@ async function restoreRecoveryPoint(
       : await saveLaterCalls(repository, point.hasChanges ? plan.target : plan.snapshot, files.folder);
   const isBeforeTheft =
     !selection && !options.isStolen && (await predatesTheft(repository, files.folder, options));
-  const isNewest = at === undefined && !options.isCopy && !isBeforeTheft && !point.isLone && plan.damage.length === 0;
+  const isNewest =
+    at === undefined && !options.isCopy && !isBeforeTheft && !point.isLone && plan.damage.length === 0;
   const proofs = [plan.snapshot, plan.target, ...earlier, ...later].map((archive) =>
     restoreProof(proofRow(archive)),
   );

@@ -71,5 +71,11 @@ export const xksService = defineService({
 // Other folders may use these.
 
 export { xksProtocol } from './calls/protocol.ts';
-export { credentialTable, findCreation, listCredentials, type ProxyCredential, revocationOf } from './credentials.ts';
+export {
+  credentialTable,
+  findCreation,
+  listCredentials,
+  type ProxyCredential,
+  revocationOf,
+} from './credentials.ts';
 export { listProxies, type ProxyRecord, proxyArn } from './proxies.ts';

@@ -15,7 +15,12 @@ import { COMPANY } from '../../../../server/operator/custody/company.ts';
 import { authorityPath } from '../../../../server/operator/tls/authority-files.ts';
 import { credentialsIn, parseSection } from '../../../../server/platform/bucket/aws-files.ts';
 import { callOperator } from '../../../client/operator-client.ts';
-import { recoveryFiles, SEAL_COPY, SETTINGS_COPY, STOLEN_CREDENTIALS } from '../../../setup/recovery-folder.ts';
+import {
+  recoveryFiles,
+  SEAL_COPY,
+  SETTINGS_COPY,
+  STOLEN_CREDENTIALS,
+} from '../../../setup/recovery-folder.ts';
 import { clientLines, ensureFile, PRIVATE, readServiceFile } from '../../../setup/steps.ts';
 import type { RestorePlan } from '../restore-plan.ts';
 import { findGeneration } from './seals.ts';

@@ -113,7 +113,13 @@ export const secureAccount = operation('SecureAccount', {
     const KeysToRotate = await findKeysToRotate(rows, theft, account);
     if (wasSecured) {
       call.record.responseElements = { isSecured: true, deleted: 0 };
-      return { IsSecured: true, Deleted: [], Rights: [], RightsDigest: digestOfPermissions([]), KeysToRotate };
+      return {
+        IsSecured: true,
+        Deleted: [],
+        Rights: [],
+        RightsDigest: digestOfPermissions([]),
+        KeysToRotate,
+      };
     }
     const { deleted, change } = await planDeletion(rows, theft, stored.value);
     const rights = [
@@ -155,7 +161,9 @@ async function findStolenPartners(
   const ids = new Set(admitted.flat().filter((id) => id !== own));
   const found = await Array.fromAsync(scanConcerning(rows, accountTable, '', (id) => ids.has(id)));
   const partners = found.filter(({ id }) => ids.has(id)).map(({ value }) => value);
-  const stolen = new Set<string | undefined>(partners.flatMap((each) => (isSecured(theft, each) ? [] : each.id)));
+  const stolen = new Set<string | undefined>(
+    partners.flatMap((each) => (isSecured(theft, each) ? [] : each.id)),
+  );
   return admitted.map((accounts) => accounts.find((id) => stolen.has(id)));
 }
 
