@@ -310,6 +310,12 @@ test('the seal was rotated once, the CA is not listed as stolen, and the tenant 
 
 test('an ordinary restore of the earlier backup sees the theft in the recovery folder', async () => {
   await stop();
+  const refusal = await run(
+    'init --folder plain-server --restore safe --from run --data plain --seal plain-seal --backup plain-backup',
+    1,
+  );
+  assert.match(lastLine(refusal), /--stolen$/);
+  assert.doesNotMatch(refusal, /--seal/);
   const printed = await run('backup restore run --data plain --seal safe/seal.~1~');
   assert.match(printed, /before a reported theft/);
   assert.doesNotMatch(printed, /promote --up-to-date/);

@@ -13,7 +13,9 @@ import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
+import { SealError } from '../../../keys/seal/file/error.ts';
 import { type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
+import { BackupError } from '../../../server/backup/errors.ts';
 import { bucketRepository, type ObjectStore } from '../../../server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../server/backup/repository/cipher.ts';
 import { openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
@@ -45,7 +47,7 @@ import {
 } from '../../setup/steps.ts';
 import { readProgress } from '../../setup/stolen-restore-progress.ts';
 import { selectCommands, showSharedDisks, startCommand } from '../../setup/summary.ts';
-import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { EXIT_FAILURE, EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printNotice, quoteForShell } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../../terminal/progress.ts';
@@ -126,7 +128,11 @@ export async function restoreServer(
   if (source === 'backup' && options.isDryRun)
     print(`The data would be restored from ${plan.copy ?? plan.backup}.`);
   else if (source === 'backup')
-    await restoreData(plan, options, checkOfSeal(plan.readable, options.findShares));
+    await restoreData(plan, options, checkOfSeal(plan.readable, options.findShares)).catch(
+      (error: unknown) => {
+        throw isWrongSeal(error) && showsTheft(recovery) ? needsStolenSeal(recovery, error) : error;
+      },
+    );
   await runSteps(machineSteps(plan), options.isDryRun);
   if (!options.isDryRun) {
     await showNextSteps(plan);
@@ -134,6 +140,20 @@ export async function restoreServer(
   }
   reportUnusableCertificates(plan);
 }
+
+const isWrongSeal = (error: unknown): boolean =>
+  (error instanceof SealError && error.code === 'refused') ||
+  (error instanceof BackupError && error.code === 'seal');
+
+/** Replaces the advice to name an earlier seal, because that seal may be the stolen one. */
+const needsStolenSeal = (recovery: string, cause: unknown): Failure =>
+  new Failure(
+    `The seal does not open this backup, and ${recovery} shows that the server was compromised. Nothing was restored. ` +
+      'A backup from before the compromise has the stolen seal and access keys, so restore it with:\n' +
+      `  lockholm init --restore ${quoteForShell(recovery)} --from BACKUP --stolen`,
+    EXIT_FAILURE,
+    cause,
+  );
 
 /**
  * Throws Failure if the operator has given Shamir shares, although the seal is on a key host, where they must
