@@ -279,6 +279,7 @@ ${operationLists(cloudHsmService)}
 - A cluster that loses its only HSM before activation returns to UNINITIALIZED.
 - There is no Resource Access Manager, so \`Shared\` lists the backups that \`PutResourcePolicy\` shared. A policy can have only
   the actions \`cloudhsm:CreateCluster\` and \`cloudhsm:DescribeBackups\`. A backup of a cluster that uses a hardware HSM cannot be shared.
+- \`CreateCluster\` and \`CopyBackupToRegion\` also need \`cloudhsm:TagResource\` if the new resource has tags.
 - A copy in another Region is a second file on the same machines. An account can have 100 copies.
 - The parameters of a request are checked as in KMS, with \`ValidationException\`.
 - Deleted clusters and destroyed backups are listed only if a filter names their ids or states. An active cluster's destroyed backups are listed for 30 days, or for as long as a copy may exist.

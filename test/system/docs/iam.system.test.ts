@@ -20,7 +20,8 @@ test('the commands of docs/identity/iam.md do what the page says', { timeout: 30
   assert.equal(blocks.length, 4);
   const lastUsed = 'aws iam get-access-key-last-used --access-key-id "$(cut -f1 web-shop.key)"';
   const options = { cwd: server.data, env: clientEnvironment(server) };
-  const { code, stdout, stderr } = await runShell([...blocks, lastUsed].join('\n'), options);
+  // The last block deletes the access key.
+  const { code, stdout, stderr } = await runShell(blocks.toSpliced(-1, 0, lastUsed).join('\n'), options);
   assert.equal(code, 0, stderr);
   assert.match(stderr, /AccessDeniedException/);
   assert.match(stdout, /refused, as it should be\n/);

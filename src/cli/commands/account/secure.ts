@@ -114,7 +114,9 @@ async function resumeLines(api: ApiClient, { data }: Options): Promise<readonly 
   ];
 }
 
-/** Returns the commands that give a new credential to each IAM user and XKS proxy that has lost an active one. */
+/**
+ * Returns the commands that give a new credential to each IAM user and XKS proxy that has lost an active one.
+ */
 function replacementLines(deleted: readonly model.DeletedCredential[], options: Options): readonly string[] {
   const active = deleted.filter(({ WasActive }) => WasActive);
   const users = new Set(active.flatMap(({ UserName }) => UserName ?? []));

@@ -148,8 +148,8 @@ const isWrongSeal = (error: unknown): boolean =>
 /** Replaces the advice to name an earlier seal, because that seal may be the stolen one. */
 const needsStolenSeal = (recovery: string, cause: unknown): Failure =>
   new Failure(
-    `The seal does not open this backup, and ${recovery} shows that the server was compromised. Nothing was restored. ` +
-      'A backup from before the compromise has the stolen seal and access keys, so restore it with:\n' +
+    `The seal does not open this backup, so nothing was restored. Check the seal in ${recovery}, and any shares. ` +
+      'That folder shows that the server was compromised. If the backup is from before then, it has the stolen access keys, so restore it with:\n' +
       `  lockholm init --restore ${quoteForShell(recovery)} --from BACKUP --stolen`,
     EXIT_FAILURE,
     cause,

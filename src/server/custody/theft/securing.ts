@@ -31,8 +31,8 @@ async function isSuspended({ rows, stolen }: Parts, id: string): Promise<boolean
 }
 
 /**
- * Returns the steps for the owner of an unsecured account. If a restore has suspended the account, its old access keys no
- * longer work, so the steps obtain a new key.
+ * Returns the steps for the owner of an unsecured account. If a restore has suspended the account, its old
+ * access keys no longer work, so the steps obtain a new key.
  */
 export async function securingSteps(parts: Parts, account: string): Promise<readonly string[]> {
   if (await needsIssuedKey(parts, account)) return secureWithIssuedKeyCommands(account);

@@ -12,7 +12,10 @@ export interface Permission {
   readonly action: string;
   readonly resource: string;
   readonly context: Context;
-  /** Replaces `context` with values that the request must not have. They keep a wildcard from covering another permission. */
+  /**
+   * Replaces `context` with values that the request must not have. They keep a wildcard from covering another
+   * permission.
+   */
   readonly unless?: Context;
   /** Set if the permission is a grant. `context` is then the encryption context that the grant requires. */
   readonly isGrant?: true;

@@ -43,7 +43,9 @@ async function withUser(server: TestServer, root: ReturnType<typeof clientOf>) {
   const user = clientOf(server, credentialsIn(await root.must('iam:CreateAccessKey', { UserName: USER })));
   return {
     ...root,
-    /** Returns the user, with these statements as its only ones. A group's policy can be larger than a user's. */
+    /**
+     * Returns the user, with these statements as its only ones. A group's policy can be larger than a user's.
+     */
     async userWith(statements: readonly object[]): Promise<Client> {
       const policy = policyOf(...statements);
       await root.must('iam:PutGroupPolicy', { GroupName: USER, PolicyName: 'only', PolicyDocument: policy });

@@ -45,7 +45,9 @@ async function sendWith(request: Request, permissions: readonly Permission[]): P
   return await request.send(await (request.isFromOtherAccount ? site.other : site).userWith(statements));
 }
 
-/** A batch operation has the code of a denial in a successful response, and a response to HEAD has no body. */
+/**
+ * A batch operation has the code of a denial in a successful response, and a response to HEAD has no body.
+ */
 const isDenied = (request: Request, reply: S3Reply): boolean =>
   reply.status === 403 ||
   /AccessDenied|UnauthorizedOperation/.test(reply.text + reply.headers['x-amzn-errortype']) ||

@@ -18,8 +18,8 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import { listCredentials, type ProxyCredential, proxyArn, revocationOf } from '../../xks/index.ts';
 
 /**
- * Returns the XKS credentials of an unsecured account that were stolen, or that the attacker may have created.
- * Rejects with RowError if one of the account's proxies or credentials is damaged.
+ * Returns the XKS credentials of an unsecured account that were stolen, or that the attacker may have
+ * created. Rejects with RowError if one of the account's proxies or credentials is damaged.
  */
 export async function findStolenProxyCredentials(
   rows: Rows,

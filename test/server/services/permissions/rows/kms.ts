@@ -8,7 +8,9 @@ const Plaintext = 'c2VjcmV0';
 const [SOURCE, DESTINATION] = [{ side: 'source' }, { side: 'destination' }];
 const contextOf = ({ side }: typeof SOURCE) => ({ 'kms:EncryptionContext:side': side });
 
-/** Returns the request that moves a ciphertext from one key to another, and changes its encryption context. */
+/**
+ * Returns the request that moves a ciphertext from one key to another, and changes its encryption context.
+ */
 async function reEncrypt(site: Site, from: string, to: string) {
   const { CiphertextBlob } = await site.json('kms:Encrypt', {
     KeyId: from,

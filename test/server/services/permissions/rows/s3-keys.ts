@@ -73,7 +73,9 @@ function postForm(
   return send({ hostname, port, method: 'POST', path: `/${bucket}`, headers }, body);
 }
 
-/** Runs a pass of RekeyObjects, and returns the first page that fails or leaves something, or the last one. */
+/**
+ * Runs a pass of RekeyObjects, and returns the first page that fails or leaves something, or the last one.
+ */
 async function rekey(
   { s3 }: Client,
   bucket: string,
