@@ -13,7 +13,9 @@ import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
+import { SealError } from '../../../keys/seal/file/error.ts';
 import { type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
+import { BackupError } from '../../../server/backup/errors.ts';
 import { bucketRepository, type ObjectStore } from '../../../server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../server/backup/repository/cipher.ts';
 import { openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
@@ -30,7 +32,7 @@ import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { setMachines } from '../../installation/machine-settings.ts';
 import { describeUnusableCertificates } from '../../setup/certificates.ts';
 import type { Answers } from '../../setup/questions.ts';
-import { SEAL_COPY, SETTINGS_COPY } from '../../setup/recovery-folder.ts';
+import { SEAL_COPY, SETTINGS_COPY, showsTheft } from '../../setup/recovery-folder.ts';
 import { findServiceUser, giveToService } from '../../setup/service.ts';
 import {
   createRepository,
@@ -45,12 +47,12 @@ import {
 } from '../../setup/steps.ts';
 import { readProgress } from '../../setup/stolen-restore-progress.ts';
 import { selectCommands, showSharedDisks, startCommand } from '../../setup/summary.ts';
-import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { EXIT_FAILURE, EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printNotice, quoteForShell } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../../terminal/progress.ts';
 import type { FindShares } from '../backup/bucket.ts';
-import { promotionCommands, UP_TO_DATE_ADVICE } from '../backup/promote.ts';
+import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from '../backup/promote.ts';
 import { connectToRestore } from '../backup/restore.ts';
 import { fetchKey } from '../machine/add.ts';
 import { adoptKeys, type Codes } from './enrollments.ts';
@@ -126,7 +128,11 @@ export async function restoreServer(
   if (source === 'backup' && options.isDryRun)
     print(`The data would be restored from ${plan.copy ?? plan.backup}.`);
   else if (source === 'backup')
-    await restoreData(plan, options, checkOfSeal(plan.readable, options.findShares));
+    await restoreData(plan, options, checkOfSeal(plan.readable, options.findShares)).catch(
+      (error: unknown) => {
+        throw isWrongSeal(error) && showsTheft(recovery) ? needsStolenSeal(recovery, error) : error;
+      },
+    );
   await runSteps(machineSteps(plan), options.isDryRun);
   if (!options.isDryRun) {
     await showNextSteps(plan);
@@ -134,6 +140,20 @@ export async function restoreServer(
   }
   reportUnusableCertificates(plan);
 }
+
+const isWrongSeal = (error: unknown): boolean =>
+  (error instanceof SealError && error.code === 'refused') ||
+  (error instanceof BackupError && error.code === 'seal');
+
+/** Replaces the advice to name an earlier seal, because that seal may be the stolen one. */
+const needsStolenSeal = (recovery: string, cause: unknown): Failure =>
+  new Failure(
+    `The seal does not open this backup, so nothing was restored. Check the seal in ${recovery}, and any shares. ` +
+      'That folder shows that the server was compromised. If the backup is from before then, it has the stolen access keys, so restore it with:\n' +
+      `  lockholm init --restore ${quoteForShell(recovery)} --from BACKUP --stolen`,
+    EXIT_FAILURE,
+    cause,
+  );
 
 /**
  * Throws Failure if the operator has given Shamir shares, although the seal is on a key host, where they must
@@ -167,7 +187,7 @@ const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean 
  * backup lacks, and returns their number.
  */
 export async function restoreData(
-  { readable, backup, copy }: RestorePlan,
+  { readable, backup, copy, recovery }: RestorePlan,
   { at, isStolen = false }: Pick<RestoreOptions, 'at'> & { readonly isStolen?: boolean },
   seal: SealCheck,
 ): Promise<number> {
@@ -190,6 +210,7 @@ export async function restoreData(
       repository,
       isCopy: copy !== undefined,
       isStolen,
+      isTheftKnown: showsTheft(recovery),
       data,
       at,
       tables: allTables,
@@ -288,6 +309,7 @@ async function showNextSteps({ layout, settings, copy }: RestorePlan): Promise<v
         ].join('\n')
       : 'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
   );
-  if (copy !== undefined)
+  if (pending.predatesTheft) print(PREDATES_THEFT);
+  else if (copy !== undefined)
     print('After an intrusion, resume no account before it is secured: docs/operations/incident-response.md');
 }
