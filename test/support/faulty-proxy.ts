@@ -4,6 +4,29 @@ import { Agent, createServer, type IncomingMessage, request, type ServerResponse
 import type { AddressInfo } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
+const PAGE = '<html><head><title>Maintenance</title></head><body>Back soon.</body></html>';
+const HTML = { 'content-type': 'text/html' };
+
+/** What a gateway may answer in place of the store, without passing the request on. */
+const GATEWAY_REPLIES = {
+  page: [200, HTML, PAGE],
+  // nginx serves a file with an ETag.
+  'static-page': [200, { ...HTML, etag: '"65f1a2b3-4b"' }, PAGE],
+  'static-text': [200, { 'content-type': 'text/plain', etag: '"65f1a2b3-0"' }, ''],
+  'error-with-200': [200, {}, '<Error><Code>InternalError</Code></Error>'],
+  json: [200, { 'content-type': 'application/json' }, '{"status":"ok"}'],
+  empty: [200, {}, ''],
+  'no-content': [204, {}, ''],
+  'not-found': [404, { 'content-type': 'text/plain' }, '404 page not found\n'],
+  'no-method': [405, {}, ''],
+  precondition: [412, {}, ''],
+  range: [416, {}, ''],
+  'not-implemented': [501, {}, ''],
+} as const;
+export type GatewayFault = keyof typeof GATEWAY_REPLIES;
+const isGatewayFault = (fault = ''): fault is GatewayFault => fault in GATEWAY_REPLIES;
+export const GATEWAY_FAULTS = Object.keys(GATEWAY_REPLIES).filter(isGatewayFault);
+
 /**
  * - `fail`: answers 503 without asking the store.
  * - `lose`: the store carries the request out, and the connection closes without an answer.
@@ -12,8 +35,18 @@ import { setTimeout as delay } from 'node:timers/promises';
  * - `cut-request`: the store gets at most half of the request's body.
  * - `slow`: the store gets the request two seconds late.
  * - `unconditional`: acts like a store that ignores If-None-Match, by answering 200 instead of 412.
+ * - `no-request-id`: acts like a store that sends no request IDs.
  */
-export type Fault = 'fail' | 'lose' | 'stall' | 'cut' | 'cut-request' | 'slow' | 'unconditional';
+export type Fault =
+  | 'fail'
+  | 'lose'
+  | 'stall'
+  | 'cut'
+  | 'cut-request'
+  | 'slow'
+  | 'unconditional'
+  | 'no-request-id'
+  | GatewayFault;
 
 const SLOW_MS = 2000;
 
@@ -53,6 +86,12 @@ export async function startFaultyProxy(target: string, stallMs = 500): Promise<F
       incoming.resume().on('end', () => outgoing.writeHead(503).end('<Error><Code>SlowDown</Code></Error>'));
       return;
     }
+    if (isGatewayFault(fault)) {
+      const [status, headers, body] = GATEWAY_REPLIES[fault];
+      const length = status === 204 ? {} : { 'content-length': body.length };
+      incoming.resume().on('end', () => outgoing.writeHead(status, { ...headers, ...length }).end(body));
+      return;
+    }
     if (fault === 'slow') await delay(SLOW_MS);
     if (outgoing.destroyed) return;
     const { method, url: path, headers } = incoming;
@@ -64,8 +103,14 @@ export async function startFaultyProxy(target: string, stallMs = 500): Promise<F
   });
   const answer = async (reply: IncomingMessage, outgoing: ServerResponse, fault: Fault | undefined) => {
     reply.on('error', () => outgoing.destroy());
-    const status = fault === 'unconditional' && reply.statusCode === 412 ? 200 : (reply.statusCode ?? 502);
-    if (fault === undefined || fault === 'slow' || fault === 'unconditional')
+    const status = reply.statusCode ?? 502;
+    if (fault === 'unconditional' && status === 412) {
+      reply.resume();
+      return void outgoing.writeHead(200, { etag: `"${'0'.repeat(32)}"` }).end();
+    }
+    if (fault === 'no-request-id')
+      for (const name of ['x-amz-request-id', 'x-amz-id-2', 'x-amzn-requestid']) delete reply.headers[name];
+    if (fault === undefined || ['slow', 'unconditional', 'no-request-id'].includes(fault))
       return void reply.pipe(outgoing.writeHead(status, reply.headers));
     if (fault !== 'lose' && Number(reply.headers['content-length']) > 1)
       await passHalf(reply, outgoing.writeHead(status, reply.headers));

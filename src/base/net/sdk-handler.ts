@@ -2,17 +2,31 @@
  * The HTTP handler that makes AWS SDK clients use Lockholm's proxy and CA settings. Only CLI commands load
  * it, because servers load no SDK.
  */
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
+import { describeUnexpected, isFromService, isTransientStatus, UNEXPECTED_REPLY } from '../aws/evidence.ts';
 import { createAgent, type Route } from './outgoing.ts';
 
 const CONNECTION_MS = 10_000;
 /** The options of the SDK's own agents. */
 const POOL = { keepAlive: true, maxSockets: 50 };
 
+/** A response that did not come from the service. */
+export class UnexpectedReply extends Error {
+  override readonly name = UNEXPECTED_REPLY;
+  /** Makes the SDK retry the request. */
+  readonly $retryable = {};
+}
+
 /**
  * Sends the SDK's requests with the proxies and CAs of a `Route`. A client calls several hosts, and NO_PROXY
  * may cover only some of them, so each origin gets an agent of its own. It uses HTTP/1.1, even for a client
  * that prefers HTTP/2.
+ *
+ * The SDK reads a gateway's page with status 200 as an empty result. So the response to a signed request is
+ * buffered, and rejected with UnexpectedReply unless it comes from the service (../aws/evidence.ts). The
+ * handler is therefore not suitable for downloading objects.
  */
 export class SdkHandler extends NodeHttpHandler {
   readonly #route: Route;
@@ -39,7 +53,15 @@ export class SdkHandler extends NodeHttpHandler {
         httpsAgent: agent,
       });
     });
-    return handler.handle(request, options);
+    const result = await handler.handle(request, options);
+    const { response } = result;
+    const { statusCode: status, headers } = response;
+    // Unsigned requests fetch credentials, from endpoints that need not speak an AWS protocol.
+    if (!request.headers.authorization?.startsWith('AWS4-') || isTransientStatus(status)) return result;
+    const body = await buffer(response.body);
+    if (!isFromService({ status, headers, body })) throw new UnexpectedReply(describeUnexpected(status));
+    response.body = Readable.from([body], { objectMode: false });
+    return result;
   }
 
   override destroy(): void {

@@ -4,6 +4,12 @@
  */
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import aws4 from 'aws4';
+import {
+  describesObject,
+  describeUnexpected,
+  isFromService,
+  isTransientStatus,
+} from '../../base/aws/evidence.ts';
 import type { InputOf, Model, NameIn, OutputOf } from '../../base/aws/shapes/operation-model.ts';
 import { type AccountId, assertDefined, parseAccountId } from '../../base/ids.ts';
 import { asConnectionError } from '../../base/net/connection-error.ts';
@@ -57,7 +63,7 @@ type JsonModel = Model & {
 
 /**
  * A client for one server and profile. Methods reject with ApiFailure if the server refuses the call, and
- * with Failure if the server is unreachable.
+ * with Failure if the server is unreachable or a gateway answers in its place.
  */
 export class ApiClient {
   readonly #profile: Profile;
@@ -137,15 +143,34 @@ export class ApiClient {
   /** Sends a path-style S3 request, and buffers the response. */
   async s3({ bucket, key, query, ...request }: S3Request): Promise<ApiReply> {
     const path = s3Path(bucket, key, query);
-    const reply = await this.#send('s3', { ...request, path });
-    if (reply.status >= 300) throw xmlFailure(reply) ?? new ApiFailure(reply.status);
+    const reply = await this.#exchange('s3', { ...request, path });
     // A long copy, or the completion of a multipart upload, can fail after the server has sent status 200.
     const late = request.method !== 'GET' && reply.body.includes('<Error>') && xmlFailure(reply);
     if (late) throw late;
+    const isObject = request.method === 'GET' && key !== undefined && reply.status < 300;
+    if (!isObject || !describesObject(reply.headers)) this.#requireEvidence(reply);
+    if (reply.status >= 300) throw xmlFailure(reply) ?? new ApiFailure(reply.status);
     return reply;
   }
 
-  async #send(service: string, { method, path, headers, body = '' }: HttpRequest): Promise<ApiReply> {
+  async #send(service: string, request: HttpRequest): Promise<ApiReply> {
+    const reply = await this.#exchange(service, request);
+    this.#requireEvidence(reply);
+    return reply;
+  }
+
+  /** Throws the Failure of an unreachable server if a reply did not come from the server. */
+  #requireEvidence(reply: ApiReply): void {
+    if (isTransientStatus(reply.status) || isFromService(reply)) return;
+    const cause = new Error(describeUnexpected(reply.status));
+    throw new Failure(
+      `The call to ${this.endpoint.origin} failed: ${cause.message}. Check that the server runs, and the profile's endpoint_url.`,
+      undefined,
+      cause,
+    );
+  }
+
+  async #exchange(service: string, { method, path, headers, body = '' }: HttpRequest): Promise<ApiReply> {
     const { endpoint, region, renew, caFile, tls } = this.#profile;
     const credentials = (await renew?.()) ?? this.#profile.credentials;
     const signed = aws4.sign(

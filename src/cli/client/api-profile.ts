@@ -7,7 +7,8 @@
  * goes to AWS by accident.
  */
 
-import { join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import type { ConnectionOptions } from 'node:tls';
 import type { AwsCredentials } from '../../base/aws/credentials.ts';
 import { ProfileError } from '../../base/aws/profiles/errors.ts';
@@ -20,6 +21,7 @@ import {
   settingsOf,
 } from '../../base/aws/profiles/files.ts';
 import {
+  endpointInEnvironment,
   endpointVariable,
   hasProfileVariable,
   profileNameOf,
@@ -32,11 +34,12 @@ import { type CredentialSource, firstSourceOf, noCredentials } from '../../base/
 import { requireTrustedFiles } from '../../base/aws/profiles/trust.ts';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { isUntrusted } from '../../base/net/connection-error.ts';
-import type { ServerOptions } from '../program/program.ts';
+import { isUnnamedFolder, type ServerOptions } from '../program/program.ts';
 import { Failure } from '../terminal/failure.ts';
 import { type OptionsOf, type OrUndefined, optionGroup } from '../terminal/options.ts';
 import { quoteForShell } from '../terminal/output.ts';
 import type { StsServer } from './sts-client.ts';
+import { isSameServer, ownServerOf, twoServers } from './unnamed-folder.ts';
 import { unsetCommand } from './variable-commands.ts';
 
 export interface CaFile {
@@ -98,7 +101,8 @@ export const hasServerVariable = (env: Environment): boolean =>
  * user's default profile. If no endpoint is configured, the endpoint in the data folder is used. A profile
  * that an environment variable selects takes precedence over a test server's access key (`test`) in the
  * environment.
- * @throws Failure if the endpoint, the Region or the credentials are missing.
+ * @throws Failure if the endpoint, the Region or the credentials are missing, or if a data folder that the
+ *   user has not named is for another server than the default profile.
  */
 export async function loadProfile(
   options: ProfileOptions,
@@ -148,7 +152,8 @@ export async function findServer(
 ) {
   const named = options.endpointUrl || profile.endpointOf(service);
   const usesFolder = !profile.settings.endpoint_url && (Boolean(named) || !profile.ignoresEndpoints);
-  const local = usesFolder ? await readClientSettings(options.data) : {};
+  const inFolder = usesFolder ? await readClientSettings(options.data) : {};
+  const local = mayUseFolder(options.data, inFolder, profile.profiles, named) ? inFolder : {};
   const url = named || local.endpoint_url;
   const bundle = profile.caBundle || (url === local.endpoint_url && local.ca_bundle);
   const ca = bundle ? await readCaBundle(bundle, profile.name) : undefined;
@@ -195,10 +200,58 @@ export async function findProfiles(options: ProfileOptions, env: Environment): P
   const local = await readProfiles([join(options.data, 'config'), join(options.data, 'credentials')]);
   const settings = settingsOf(local, name);
   if (!settings?.aws_access_key_id || !settings.aws_secret_access_key) return own;
+  const named = options.endpointUrl || endpointInEnvironment(env, MAIN_SERVICE);
+  if (!mayUseFolder(options.data, settings, own, named)) return own;
   // The API process can write these files, so drop any setting that would run a program or send a file's
   // content to a server.
   const harmless = Object.entries(settings).filter(([key]) => LOCAL_SETTINGS.test(key));
   return { ...local, config: new Map([[name, Object.fromEntries(harmless)]]), credentials: new Map() };
+}
+
+/**
+ * Whether a command may use a profile of the data folder. If the user has not named the folder, and the user's
+ * default profile names a server, the folder is used only for another server that the user has named.
+ * @param own The user's own profiles.
+ * @param named The endpoint that the user has chosen for this command, if any.
+ * @throws Failure if the folder and the default profile name different servers, and the user has chosen neither.
+ */
+function mayUseFolder(
+  data: string,
+  { endpoint_url: inFolder }: Section,
+  own: Profiles,
+  named: string | undefined,
+): boolean {
+  // AWS_CONFIG_FILE can name the folder too.
+  if (!isUnnamedFolder(data) || resolve(own.files[0]) === join(data, 'config')) return true;
+  const profile = resolveProfile(own, 'default', {});
+  const endpoint = ownServerOf(profile, MAIN_SERVICE);
+  if (endpoint === undefined) return true;
+  if (inFolder === undefined || (named && !isSameServer(named, inFolder))) return false;
+  // Even on the same server, the folder's access key may belong to a stranger's account.
+  if (isSameServer(endpoint, inFolder)) return !isForRealServer(profile, MAIN_SERVICE);
+  if (named) return true;
+  throw twoServers({ name: profile.name, endpoint }, { path: data, endpoint: inFolder });
+}
+
+/**
+ * Checks that a command which can also act as a tenant may act as the operator of its data folder. Rejects
+ * with a Failure if the user has not named that folder, and the selected profile is for another server.
+ */
+export async function requireChosenFolder(data: string, env: Environment = process.env): Promise<void> {
+  if (!isUnnamedFolder(data) || !existsSync(data)) return;
+  const profile = await readProfiles(awsFiles(env))
+    .then((own) => {
+      const resolved = resolveProfile(own, undefined, withoutVariables(env, TEST_VARIABLES));
+      return { name: resolved.name, endpoint: ownServerOf(resolved, MAIN_SERVICE) };
+    })
+    .catch((error: unknown) => {
+      // An operator needs no usable profile.
+      if (!(error instanceof ProfileError)) throw error;
+    });
+  if (profile?.endpoint === undefined) return;
+  const { endpoint_url: inFolder } = await readClientSettings(data);
+  if (!isSameServer(profile.endpoint, inFolder))
+    throw twoServers({ name: profile.name, endpoint: profile.endpoint }, { path: data, endpoint: inFolder });
 }
 
 /** The settings that are accepted from a profile in the data folder. */

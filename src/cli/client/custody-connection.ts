@@ -13,7 +13,12 @@ import { addServerOptions } from '../program/program.ts';
 import { Failure } from '../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../terminal/options.ts';
 import { ApiClient } from './api-client.ts';
-import { addProfileOptions, hasServerVariable, type ProfileOptions } from './api-profile.ts';
+import {
+  addProfileOptions,
+  hasServerVariable,
+  type ProfileOptions,
+  requireChosenFolder,
+} from './api-profile.ts';
 import { callOperator } from './operator-client.ts';
 
 export const addCustodyOptions = optionGroup((command) =>
@@ -32,7 +37,7 @@ export async function callCustody<N extends keyof SharedApi, const Given extends
 ): Promise<CustodyOutput<N>> {
   const asked: CustodyInput<N> = given;
   const input = { ...asked, ...(options.stopped && { Stopped: true }) };
-  if (isTenant(options)) return (await ApiClient.open(options)).call(model, name, input);
+  if (await actsAsTenant(options)) return (await ApiClient.open(options)).call(model, name, input);
   if (isMissingDefault(options.data))
     throw new Failure(
       `There is no data folder ${options.data}. As the operator, name it with --data. As a tenant, use --profile.`,
@@ -47,6 +52,16 @@ export async function callCustody<N extends keyof SharedApi, const Given extends
 export function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolean {
   if (profile !== undefined || endpointUrl !== undefined) return true;
   return hasServerVariable(process.env) && isMissingDefault(data);
+}
+
+/**
+ * Like `isTenant`, for the point at which a command chooses its server. Rejects with a Failure if a data folder
+ * that the user has not named would replace the server of the user's profile.
+ */
+export async function actsAsTenant(options: ProfileOptions): Promise<boolean> {
+  if (isTenant(options)) return true;
+  await requireChosenFolder(options.data);
+  return false;
 }
 
 /** Whether `data` is the default data folder, `./data`, and does not exist. */

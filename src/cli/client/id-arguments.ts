@@ -22,16 +22,16 @@ type LoadClient = () => Promise<typeof operatorClient>;
  */
 export function resolveAccountNames(program: Command, loadClient: LoadClient): void {
   program.hook('preAction', async (_, command) => {
-    const { account, ...target } = command.opts() as Target & { readonly account?: string };
+    const { account } = command.opts() as { readonly account?: string };
     if (typeof account === 'string') {
       // Keep the option's source, because `givenFlags` only returns options whose source is the command line.
       const source = command.getOptionValueSource('account');
-      command.setOptionValueWithSource('account', await findAccountId(account, target, loadClient), source);
+      command.setOptionValueWithSource('account', await findAccountId(account, command, loadClient), source);
     }
     const index = command.registeredArguments.findIndex((each) => each.name() === 'account');
     const given: unknown = command.processedArgs[index];
     if (typeof given === 'string')
-      command.processedArgs[index] = await findAccountId(given, target, loadClient);
+      command.processedArgs[index] = await findAccountId(given, command, loadClient);
   });
 }
 
@@ -39,15 +39,15 @@ export function resolveAccountNames(program: Command, loadClient: LoadClient): v
  * Returns the id of the account with this name or id. An id takes precedence over another account's name.
  * Rejects with a Failure unless exactly one account matches.
  */
-async function findAccountId(
-  given: string,
-  { data, profile, endpointUrl }: Target,
-  loadClient: LoadClient,
-): Promise<string> {
+async function findAccountId(given: string, command: Command, loadClient: LoadClient): Promise<string> {
   if (parseAccountId(given) !== undefined) return given;
   const { callOperatorIfRunning } = await loadClient();
-  const listed =
-    data && !profile && !endpointUrl ? await callOperatorIfRunning(data, 'ListAccounts', {}) : undefined;
+  const { data, profile, endpointUrl } = command.opts() as Target;
+  const usesSocket = data && !profile && !endpointUrl;
+  // A command that calls the public APIs must not take an account's id from another server.
+  if (usesSocket && command.options.some(({ long }) => long === '--profile'))
+    await (await import('./api-profile.ts')).requireChosenFolder(data);
+  const listed = usesSocket ? await callOperatorIfRunning(data, 'ListAccounts', {}) : undefined;
   if (listed === undefined)
     throw new Failure(
       `Give the twelve digits of ${given}. Only the operator of a running server can use names.`,

@@ -34,6 +34,16 @@ const NOT_FOR_TENANTS =
  */
 export type FindData = (flags: Flags) => string;
 
+/** The kind of flag or variable that has named the running command's data folder. */
+let namedBy: 'data' | 'config' | 'nothing' = 'data';
+
+/**
+ * Whether the running command has found its data folder through the current directory: as `./data`, or in
+ * `./lockholm.yaml`. Anyone who can write that directory controls such a folder.
+ */
+export const isUnnamedFolder = (data: string): boolean =>
+  namedBy === 'nothing' || (namedBy === 'config' && data === resolve('data'));
+
 /**
  * Resolves `--data` of every command to an absolute path, as the server does: from the flag, the environment
  * or the configuration file.
@@ -44,12 +54,14 @@ export function resolveDataFolders(program: Command, find: FindData): void {
     if (command.name() === 'init' && command.parent === program) return;
     useInstalledSettings(command, find);
     if (!hasOption(command, 'data')) return;
+    const flags = givenFlags(command);
+    const isNamed = flags.data !== undefined || Boolean(process.env.LOCKHOLM_DATA);
+    const hasConfig = Boolean(flags.config ?? process.env.LOCKHOLM_CONFIG);
+    namedBy = isNamed ? 'data' : hasConfig ? 'config' : 'nothing';
     // `custody declare` creates the configuration file if it is missing, and so finds the data folder itself.
     if (command.name() === 'declare') return;
-    const flags = givenFlags(command);
     const data = find(flags);
-    const isDefault = flags.data === undefined && !process.env.LOCKHOLM_DATA && data === resolve('data');
-    if (isDefault && mayBePlanted(data))
+    if (!isNamed && data === resolve('data') && mayBePlanted(data))
       throw new Failure(
         `${data} belongs to another user, in a folder that everyone can write. If you trust it, name it with --data.`,
         EXIT_USAGE,

@@ -6,8 +6,10 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
 import type { AddressInfo, ListenOptions } from 'node:net';
+import { HttpHead } from '../../base/net/http-head.ts';
 import { healthReply } from '../platform/api/http/http-replies.ts';
 import type { Reply } from '../platform/api/protocol.ts';
+import { crossSiteScreen } from '../platform/auth/dev/cross-site.ts';
 import type { ListenAddress } from '../settings/settings.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
 import { startMetrics } from './metrics.ts';
@@ -58,7 +60,10 @@ function createHandler(monitoring: MonitoredApiProcess): RequestListener {
     }
     return healthReply(monitor.unready(), monitor.degraded());
   };
-  const answer = async ({ method, url = '' }: IncomingMessage): Promise<Reply> => {
+  const screen = crossSiteScreen(settings);
+  const answer = async ({ method = '', url = '', rawHeaders }: IncomingMessage): Promise<Reply> => {
+    const refusal = screen?.(new HttpHead(method, url, rawHeaders, ''));
+    if (refusal !== undefined) return plain(403, refusal.message);
     const path = method === 'GET' || method === 'HEAD' ? url.split('?')[0] : undefined;
     if (path === '/livez') return plain(200, 'ok');
     if (path === '/readyz') return answerReadiness(url);

@@ -27,6 +27,7 @@ import { localStackStatus } from '../platform/api/localstack-status.ts';
 import { OperatorJson, operatorCaller } from '../platform/api/operator-json.ts';
 import { RefusedRowError } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { DevAuthenticator } from '../platform/auth/dev/authenticator.ts';
+import { crossSiteScreen } from '../platform/auth/dev/cross-site.ts';
 import { SigV4Verifier } from '../platform/auth/sigv4/verifier.ts';
 import { DATABASE_SILENT } from '../platform/database/catch-up.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
@@ -107,7 +108,6 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
       initialise,
       caller,
       region,
-      domains: settings.s3Domain,
     }),
   ];
   const protocols = host.protocols(signatures, settings.jsonValues);
@@ -121,7 +121,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
         isForBucket,
       })
     : undefined;
-  const network = { ...common, protocols, limits, tls: tls?.current };
+  const network = { ...common, protocols, limits, tls: tls?.current, screen: crossSiteScreen(settings) };
   const roles = rolesProtocol(await host.use(stsService));
   const discovery = signInDiscovery({
     settings: () => live.current,
@@ -239,9 +239,8 @@ const signaturePolicies = ({ host }: ServingApiProcess) =>
 function authenticatorOf(apiProcess: ServingApiProcess, ensureAccount: EnsureAccount) {
   const parts = verifierParts(apiProcess);
   const policies = signaturePolicies(apiProcess);
-  const { dev, s3Domain: domains } = apiProcess.settings;
-  return dev
-    ? new DevAuthenticator({ ...parts, ensureAccount, domains }, policies)
+  return apiProcess.settings.dev
+    ? new DevAuthenticator({ ...parts, ensureAccount }, policies)
     : new SigV4Verifier(parts, policies);
 }
 

@@ -8,6 +8,7 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
+import { newUuid } from '../../base/crypto/random-uuid.ts';
 import { ServiceError } from '../../base/errors.ts';
 import { assertDefined, HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import { HttpHead } from '../../base/net/http-head.ts';
@@ -91,9 +92,12 @@ function answerOfError(error: unknown): S3Answer {
 }
 
 async function send({ status = 200, headers = [], xml, json, stream }: S3Answer, response: ServerResponse) {
-  if (stream === undefined) return void response.writeHead(status).end(xml ? writeXml(...xml) : json);
+  // The client requires a header of S3 as evidence that the reply comes from the store.
+  const requestId = ['x-amz-request-id', newUuid()];
+  if (stream === undefined)
+    return void response.writeHead(status, requestId).end(xml ? writeXml(...xml) : json);
   try {
-    response.writeHead(status, [...headers, 'Content-Length', String(stream.length)]);
+    response.writeHead(status, [...requestId, ...headers, 'Content-Length', String(stream.length)]);
     await pipeline(chunksOf(stream), response);
   } finally {
     await stream.close();

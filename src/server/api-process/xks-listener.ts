@@ -15,7 +15,7 @@ import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint
  */
 export async function startXksListener(
   settings: Settings,
-  { pipeline, log, limits = {}, unready }: ListenerOptions,
+  { pipeline, log, limits = {}, unready, screen }: ListenerOptions,
   trust: TrustList,
   xks: Parameters<typeof xksProtocol>[0],
 ): Promise<HttpListener | undefined> {
@@ -27,6 +27,7 @@ export async function startXksListener(
     pipeline,
     log,
     limits,
+    screen,
     protocols: [xksProtocol(xks)],
     tls: tls?.current,
     client: ca && name !== null ? { ca: ca.current, name } : undefined,

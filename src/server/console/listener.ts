@@ -9,6 +9,7 @@ import { gitCloneShellSetup } from '../../base/processes/clone-exports.ts';
 import { HttpListener, type ListenerOptions } from '../platform/api/http/listener.ts';
 import type { Protocol, Reply } from '../platform/api/protocol.ts';
 import type { Authenticator } from '../platform/auth/authenticator.ts';
+import { crossSiteScreen } from '../platform/auth/dev/cross-site.ts';
 import { services } from '../services/index.ts';
 import { CONSOLE_ADDRESS } from '../settings/console.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -48,6 +49,7 @@ export async function startConsole(
   const listener = new HttpListener({
     ...api,
     protocols: [roles, ...consoleProtocols(api.protocols, services, sessions)],
+    screen: crossSiteScreen(live.current, 'console'),
     headers: () => securityHeaders(config()),
     page: (head) => site.answer(head),
   });

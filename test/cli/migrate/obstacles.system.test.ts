@@ -46,7 +46,7 @@ test('an archived old version is skipped only on request, and a public bucket ge
   }
   const store = createServer(({ url = '' }, response) => {
     const [status, body] = answer(new URL(url, 'http://store'));
-    response.writeHead(status).end(body);
+    response.writeHead(status, { 'x-amz-request-id': '1' }).end(body);
   });
   await once(store.listen(0, '127.0.0.1'), 'listening');
   t.after(() => store.close().closeAllConnections());

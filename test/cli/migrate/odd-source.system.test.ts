@@ -6,6 +6,8 @@ import { createServer, type OutgoingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, test } from 'node:test';
 import { STS } from '@aws-sdk/client-sts';
+import { DIRECT } from '../../../src/base/net/outgoing.ts';
+import { SdkHandler } from '../../../src/base/net/sdk-handler.ts';
 import { compareBucket } from '../../../src/cli/commands/migrate/objects/compare.ts';
 import { copyBucket } from '../../../src/cli/commands/migrate/objects/copy.ts';
 import { identifyIfSupported } from '../../../src/cli/commands/migrate/sides.ts';
@@ -42,7 +44,7 @@ async function copyFrom(bucket: string, script: Script, { compares = false, hasA
     const unknown = ['object-lock', 'tagging', 'ownershipControls', ...(hasAcls ? [] : ['acl'])];
     const isDetail = unknown.some((name) => query.has(name));
     const [status, body, headers] = isDetail ? [501, ''] : script(path.slice(bucket.length + 2), query);
-    response.writeHead(status, headers).end(Buffer.from(body));
+    response.writeHead(status, { 'x-amz-request-id': '1', ...headers }).end(Buffer.from(body));
   });
   await once(store.listen(0, '127.0.0.1'), 'listening');
   try {
@@ -269,23 +271,25 @@ test('a transient failure of STS does not count as a store without STS', async (
   await once(store.listen(0, '127.0.0.1'), 'listening');
   t.after(() => store.close().closeAllConnections());
   const endpoint = `http://127.0.0.1:${(store.address() as AddressInfo).port}`;
-  const sts = new STS({ ...to, endpoint, region: 'us-east-1', maxAttempts: 1 });
+  const requestHandler = new SdkHandler(DIRECT, 60_000);
+  const sts = new STS({ ...to, endpoint, region: 'us-east-1', maxAttempts: 1, requestHandler });
   const identify = () => identifyIfSupported({ label: 'the profile old', sts: () => sts });
   const error = (code: string) => `<ErrorResponse><Error><Code>${code}</Code></Error></ErrorResponse>`;
   const unsupported: readonly Reply[] = [
     [400, error('InvalidParameterValue')],
     [403, '<Error><Code>SignatureDoesNotMatch</Code></Error>'],
-    [404, '<html><p>Not found</html>'],
-    [405, 'Method not allowed'],
-    [501, ''],
+    [501, error('NotImplemented')],
     [200, '<ListAllMyBucketsResult/>'],
-    [200, 'OK'],
   ];
   for (reply of unsupported) assert.equal(await identify(), undefined);
   const transient: readonly Reply[] = [
     [500, error('InternalFailure')],
     [503, ''],
     [400, error('Throttling')],
+    [404, '<html><p>Not found</html>'],
+    [405, 'Method not allowed'],
+    [501, ''],
+    [200, 'OK'],
   ];
   for (reply of [...transient, undefined]) await assert.rejects(identify(), /run the command again/);
 });

@@ -136,7 +136,7 @@ export async function startOrganization(accounts: readonly StandInAccount[]): Pr
     counts.set(operation, (counts.get(operation) ?? 0) + 1);
     const caller = accounts.find((each) => each.id === id);
     const [status, content] = caller ? answer(accounts, caller, service, input) : json({}, 403);
-    response.writeHead(status).end(content);
+    response.writeHead(status, { 'x-amzn-requestid': '1' }).end(content);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return {

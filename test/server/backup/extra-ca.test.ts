@@ -21,7 +21,9 @@ test('a CA that is added to the file is trusted without a restart', { timeout: 6
   writeFileSync(extra, certificateFor('other.test').cert);
   writeFileSync(credentials, '[default]\naws_access_key_id = a\naws_secret_access_key = b\n');
   const certificate = certificateFor('localhost');
-  const store = createServer(certificate, (_request, reply) => reply.writeHead(403).end());
+  const store = createServer(certificate, (_request, reply) =>
+    reply.writeHead(403).end('<Error><Code>AccessDenied</Code></Error>'),
+  );
   await once(store.listen(0, 'localhost'), 'listening');
   const endpoint = `https://localhost:${(store.address() as AddressInfo).port}`;
   const settings = {

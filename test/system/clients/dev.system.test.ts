@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -128,6 +131,48 @@ test("a website open in a developer's browser cannot use the server", async () =
     { host: '192.168.1.9:4566', origin: 'http://192.168.1.9:3000' },
   ])
     assert.equal((await send('GET', '/', { ...hashed, ...served }))[0], 200, JSON.stringify(served));
+});
+
+test('a public page cannot use an element that sends no Origin, nor any other path', async () => {
+  for (const path of ['/private', '/private/a.js']) assert.equal((await send('PUT', path, hashed))[0], 200);
+  const signed = `/private/a.js?AWSAccessKeyId=test&Signature=any&Expires=${Math.round(Date.now() / 1000) + 3600}`;
+  const statusOf = (path: string, headers: Readonly<Record<string, string>>, method = 'GET') =>
+    new Promise((resolve, reject) =>
+      request(server.endpoint + path, { method, headers }, (response) =>
+        resolve(response.resume().statusCode),
+      )
+        .once('error', reject)
+        .end(),
+    );
+  assert.equal(await statusOf(signed, {}), 200);
+  for (const path of [signed, '/healthz', '/_localstack/health', '/'])
+    for (const headers of [{ 'sec-fetch-site': 'cross-site' }, { host: 'rebound.example.com' }])
+      assert.equal(await statusOf(path, headers), 403, `${path} ${JSON.stringify(headers)}`);
+  const preflight = { origin: 'https://example.com', 'access-control-request-method': 'GET' };
+  const rule = '<CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule>';
+  const cors = `<CORSConfiguration>${rule}</CORSConfiguration>`;
+  const digest = { ...hashed, 'content-md5': hash('md5', cors, 'base64') };
+  assert.equal((await send('PUT', '/private?cors', digest, cors))[0], 200);
+  assert.equal(await statusOf('/private/a.js', preflight, 'OPTIONS'), 403);
+  assert.equal(
+    await statusOf('/private/a.js', { ...preflight, origin: 'http://localhost:3000' }, 'OPTIONS'),
+    200,
+  );
+});
+
+test('the fast path for JSON calls checks the host name too', async () => {
+  const listKeys = async (host: string) => {
+    const socket = connect(Number(new URL(server.endpoint).port), '127.0.0.1');
+    socket.write(
+      `POST / HTTP/1.1\r\nHost: ${host}\r\nX-Amz-Target: TrentService.ListKeys\r\nContent-Length: 2\r\n` +
+        'Content-Type: application/x-amz-json-1.1\r\n' +
+        `Authorization: ${CREDENTIAL}/kms/aws4_request, SignedHeaders=host, Signature=none\r\n\r\n{}`,
+    );
+    const [reply] = await once(socket, 'data');
+    socket.destroy();
+    return String(reply).split(' ')[1];
+  };
+  assert.deepEqual([await listKeys('lockholm'), await listKeys('rebound.example.com')], ['200', '400']);
 });
 
 test('remote clients are served only if explicitly enabled', async () => {

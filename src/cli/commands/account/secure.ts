@@ -21,7 +21,7 @@ import type { ProfileKey } from '../../../server/operator/accounts/aws-files.ts'
 import { ApiClient } from '../../client/api-client.ts';
 import { findProfiles, loadProfile, type Profile } from '../../client/api-profile.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
-import { isTenant } from '../../client/custody-connection.ts';
+import { actsAsTenant } from '../../client/custody-connection.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
 import { personalKeyPath } from '../../client/personal-key.ts';
 import { filesWithKey, replaceKey } from '../../client/profile-file.ts';
@@ -186,7 +186,7 @@ async function endStolenAccess(options: Options) {
  * for a tenant, or if the call needs multi-party approval.
  */
 async function askOperator(api: ApiClient, options: Options): Promise<ProfileKey | undefined> {
-  if (isTenant(options)) return undefined;
+  if (await actsAsTenant(options)) return undefined;
   const { Account: AccountId } = await api.call(model, 'GetCheckpoint', {});
   const created = await callOperator(options.data, 'CreateAccessKey', { AccountId }).catch(
     (error: unknown) => {

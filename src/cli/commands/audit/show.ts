@@ -6,7 +6,7 @@ import { toCloudTrail } from '../../../server/platform/audit/cloudtrail.ts';
 import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
 import { leafHash, parseEnvelope } from '../../../verify/log/entry.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
-import { isTenant } from '../../client/custody-connection.ts';
+import { actsAsTenant } from '../../client/custody-connection.ts';
 import type { TaskOptions } from '../../client/task.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -30,7 +30,7 @@ export async function auditShow(
   show: (text: string) => void,
 ): Promise<void> {
   const { data, json } = options;
-  if (isTenant(options)) {
+  if (await actsAsTenant(options)) {
     const events = await (await TenantLog.open({ ...options, id })).last(100, 1);
     if (events.length === 0) throw new Failure(`Your account's log has no event and no request ${id}.`);
     for (const record of events.map(({ Record }) => JSON.parse(Record)))

@@ -14,7 +14,7 @@ import { summarize } from '../../../server/platform/audit/event-summary.ts';
 import { isRowsChanged } from '../../../server/platform/audit/fresh-rows/entries.ts';
 import { parseEvent } from '../../../verify/log/entry.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
-import { isTenant } from '../../client/custody-connection.ts';
+import { actsAsTenant } from '../../client/custody-connection.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -82,7 +82,7 @@ export function registerTail(audit: Command): void {
 /** Prints the matching events to `out`, one per line. With `json`, they are CloudTrail records. */
 export async function auditTail(options: TailOptions, out: Output, interrupt: AbortSignal): Promise<void> {
   const limit = parseLimit(options);
-  if (isTenant(options)) return tailAsTenant(options, limit, out, interrupt);
+  if (await actsAsTenant(options)) return tailAsTenant(options, limit, out, interrupt);
   const { data } = options;
   const show = (entry: JournalEntry) =>
     options.json ? printableJson(toCloudTrail(entry)) : eventLine(summarize(parseEvent(entry)));

@@ -21,7 +21,7 @@ import { RowError } from '../../../server/platform/database/rows-contract.ts';
 import { isOwnEvent, JOURNAL_GAP, parseBody } from '../../../verify/log/entry.ts';
 import { parseEntry, verifyEntries } from '../../../verify/log/whole-log.ts';
 import { requireCosignatures } from '../../../verify/log/witnesses.ts';
-import { isTenant } from '../../client/custody-connection.ts';
+import { actsAsTenant } from '../../client/custody-connection.ts';
 import { statePath } from '../../installation/user-state.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printFacts, printJson, printNotice } from '../../terminal/output.ts';
@@ -44,7 +44,7 @@ export function registerVerify(audit: Command): void {
       'Verify that the audit log has not been altered. The log is checked against its checkpoint and against the checkpoint saved by the previous run. The exit code is 3 if verification fails, and 4 if a tenant’s verification is incomplete.',
     );
   addVerifyOptions(command).action(async (file, options) => {
-    if (file !== undefined || isTenant(options)) {
+    if (file !== undefined || (await actsAsTenant(options))) {
       const flag = options.all ? '--all' : options.confined && '--confined';
       if (flag) throw new Failure(`${flag} is for the operator, with --data.`, EXIT_USAGE);
       return (await import('./tenant/verify.ts')).verifyAsTenant(file, options);

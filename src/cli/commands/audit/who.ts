@@ -10,7 +10,7 @@ import { isOwnerCopy } from '../../../server/platform/audit/contract.ts';
 import { summarize } from '../../../server/platform/audit/event-summary.ts';
 import { parseEvent } from '../../../verify/log/entry.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
-import { isTenant } from '../../client/custody-connection.ts';
+import { actsAsTenant } from '../../client/custody-connection.ts';
 import { callOperatorIfRunning } from '../../client/operator-client.ts';
 import { entriesOfPerson } from '../../client/person-filter.ts';
 import { addServerOptions } from '../../program/program.ts';
@@ -98,7 +98,7 @@ const cells = (user: User): readonly string[] => [
  */
 export async function usersOf(options: WhoOptions): Promise<readonly User[]> {
   const users = await selectUsers(options);
-  const names = isTenant(options) ? new Map<string, string>() : await keyNames(options.data);
+  const names = (await actsAsTenant(options)) ? new Map<string, string>() : await keyNames(options.data);
   return users
     .toSorted((a, b) => b.Calls - a.Calls)
     .map((user) => {
@@ -123,7 +123,7 @@ async function selectUsers({ who, ...options }: WhoOptions): Promise<readonly Us
 async function countUsers(options: WhoOptions): Promise<readonly User[]> {
   const users = new Map<string, User>();
   await addJournalAdvice(async () => {
-    const counts = isTenant(options)
+    const counts = (await actsAsTenant(options))
       ? (await TenantLog.open(options)).countByCaller()
       : callsInFolder(options);
     for await (const each of counts) count(each, users);

@@ -17,7 +17,7 @@ import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { loadSettings } from '../../../server/settings/settings.ts';
 import { writtenRows } from '../../../server/settings/table.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
-import { isTenant } from '../../client/custody-connection.ts';
+import { actsAsTenant } from '../../client/custody-connection.ts';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import {
@@ -151,7 +151,7 @@ export async function declare(
   // With `--config`, act as the operator even without a data folder, because the server may not have started
   // yet.
   const isForNewServer = config !== undefined && !options.profile && !options.endpointUrl;
-  if (!isForNewServer && isTenant({ ...options, data }))
+  if (!isForNewServer && (await actsAsTenant({ ...options, data })))
     return declareAsTenant({ ...options, data, machine }, on);
   if (env.LOCKHOLM_FACTS !== undefined)
     throw new Failure(

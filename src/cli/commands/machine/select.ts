@@ -11,7 +11,7 @@ import { findOperatorSocket } from '../../../server/operator/socket.ts';
 import { machineKinds, type Unsupported } from '../../../server/platform/machines/kinds.ts';
 import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';
 import type { ApiClient } from '../../client/api-client.ts';
-import { hasServerVariable } from '../../client/api-profile.ts';
+import { hasServerVariable, requireChosenFolder } from '../../client/api-profile.ts';
 import { callOperator, findKeyHostOutage } from '../../client/operator-client.ts';
 import type { TaskOptions } from '../../client/task.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
@@ -25,13 +25,13 @@ export const MACHINE_ARGUMENT = [
 /**
  * Whether a command uses a tenant's API instead of the operator's socket. `name` is the command's argument.
  * AWS's environment variables select a tenant only if no server runs here, because an operator's shell may
- * have them too.
+ * have them too. Rejects like `requireChosenFolder`.
  */
 export async function isTenant({ profile, endpointUrl, data }: TaskOptions, name = ''): Promise<boolean> {
   if ((profile ?? endpointUrl) !== undefined || name.startsWith(TENANT_MACHINE_PREFIX)) return true;
-  if (!hasServerVariable(process.env)) return false;
-  const socket = await findOperatorSocket(data);
-  return socket === undefined || !existsSync(socket);
+  if (hasServerVariable(process.env) && !existsSync((await findOperatorSocket(data)) ?? '')) return true;
+  await requireChosenFolder(data);
+  return false;
 }
 
 /** Returns the server's list of hosts. Prints a notice if database damage makes the list incomplete. */

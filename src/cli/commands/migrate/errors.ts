@@ -2,6 +2,7 @@
  * Classifies the errors of a migration's API calls. Most errors affect one item, and the run continues.
  * Others, such as expired credentials, would fail every later call too, and end the run.
  */
+import { UNEXPECTED_REPLY } from '../../../base/aws/evidence.ts';
 import { ProfileError } from '../../../base/aws/profiles/errors.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { isUntrusted } from '../../../base/net/connection-error.ts';
@@ -44,15 +45,19 @@ export function isOutage(error: unknown): boolean {
   return OUTAGE_STATUSES.includes(status) || OUTAGE_CODES.includes(code) || isOutage(error.cause);
 }
 
+/** Whether a call of the SDK got a reply that did not come from the service. */
+export const isUnexpectedReply = (error: unknown): boolean => errorName(error) === UNEXPECTED_REPLY;
+
 const TRANSIENT_CODES = ['Throttling', 'RequestLimitExceeded', 'RequestTimeout', 'SlowDown'];
 
 /**
  * Whether an error of the SDK is a complete response that a retry would not change. A server that lacks an
- * API may answer with any client error, with 501, or with a page that the SDK cannot parse.
+ * API may answer with any client error, with 501, or with the document of another operation.
  */
 export function isFinalResponse(error: unknown): boolean {
   const [status, name] = [statusOf(error), errorName(error)];
-  if (isOutage(error) || isNetworkError(name) || TRANSIENT_CODES.includes(name)) return false;
+  if (isOutage(error) || isUnexpectedReply(error) || isNetworkError(name) || TRANSIENT_CODES.includes(name))
+    return false;
   return typeof status === 'number' && status !== 408 && (status < 500 || status === 501);
 }
 
@@ -81,6 +86,10 @@ export function throwIfFatal(error: unknown, side: string): void {
     );
   if (isNetworkError(name))
     throw fail(`The server of ${side} cannot be reached (${name}). Check its endpoint_url and the network`);
+  if (isUnexpectedReply(error))
+    throw fail(
+      `A call to the server of ${side} failed: ${messageOf(error)}. Check its endpoint_url and that gateway`,
+    );
   if (statusOf(error) === 507) throw fail(`The server of ${side} has no disk space left. Free some`);
   // End the run after an outage, or every remaining item would be retried for minutes.
   if (isOutage(error))

@@ -12,7 +12,7 @@ import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { progressLine } from '../../terminal/progress.ts';
 import type { CallLockholm } from './contract.ts';
-import { isOutage } from './errors.ts';
+import { isOutage, isUnexpectedReply } from './errors.ts';
 
 const SHORT_ATTEMPTS = 7;
 const OUTAGE_MS = 5 * 60_000;
@@ -62,8 +62,14 @@ export const withRetries =
   (name, input) =>
     retry(() => call(name, input), retryPolicy(isTransientCall));
 
-/** AWS SDK middleware that retries during an outage. The SDK's own retries end after a few seconds. */
+/**
+ * AWS SDK middleware that retries during an outage, and after a gateway's reply. The SDK's own retries end
+ * after a few seconds.
+ */
 export const retryOutages =
   <Arguments, Result>(next: (args: Arguments) => Promise<Result>) =>
   (args: Arguments): Promise<Result> =>
-    retry(() => next(args), retryPolicy(isOutage));
+    retry(
+      () => next(args),
+      retryPolicy((error) => isOutage(error) || isUnexpectedReply(error)),
+    );

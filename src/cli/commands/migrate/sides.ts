@@ -11,6 +11,7 @@ import { Organizations } from '@aws-sdk/client-organizations';
 import { S3 } from '@aws-sdk/client-s3';
 import { S3Control } from '@aws-sdk/client-s3-control';
 import { STS } from '@aws-sdk/client-sts';
+import { isAwsHost } from '../../../base/aws/hosts.ts';
 import { AWS_SOURCE } from '../../../base/aws/migration.ts';
 import { ProfileError } from '../../../base/aws/profiles/errors.ts';
 import type { ResolvedProfile } from '../../../base/aws/profiles/resolve.ts';
@@ -57,7 +58,6 @@ export interface Sides {
   readonly to: Destination;
 }
 
-const AWS_HOST = /\.(?:amazonaws\.(?:com|com\.cn|eu)|api\.aws)$/;
 /** Matches the names of the SDK commands that may be sent to the source. */
 const READ = /^(?:Get|List|Describe|Head)|^(?:Decrypt|GenerateMac)Command$/;
 const ATTEMPTS = 5;
@@ -121,7 +121,7 @@ async function openSource({ profile, url }: SourceProfile): Promise<Source> {
     throwIfFatal(error, clients.label);
     throw new Failure(`Signing in with ${clients.label} failed: ${describeError(error)}`);
   });
-  if (url === undefined || AWS_HOST.test(url.hostname))
+  if (url === undefined || isAwsHost(url.hostname))
     return { ...clients, name: AWS_SOURCE, isLockholm: false, identity: await identify(clients) };
   if (await isLockholm(url, endpoint))
     return { ...clients, name: url.host, isLockholm: true, identity: await identify(clients) };

@@ -3,6 +3,7 @@
  * endpoints of each partition and retries throttled calls.
  */
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
+import { isAwsHost } from '../../../base/aws/hosts.ts';
 import { ProfileError } from '../../../base/aws/profiles/errors.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { isUntrusted } from '../../../base/net/connection-error.ts';
@@ -94,8 +95,6 @@ export async function connectToAws(signIn: SignIn): Promise<AwsConnection> {
   }
 }
 
-const AWS_HOST = /\.(?:amazonaws\.(?:com|com\.cn|eu)|api\.aws)$/;
-
 async function identify(sts: STSClient): Promise<Omit<AwsAccount, 'home' | 'only'>> {
   let host = '';
   sts.middlewareStack.add(
@@ -108,7 +107,7 @@ async function identify(sts: STSClient): Promise<Omit<AwsAccount, 'home' | 'only
   const { Account: id, Arn = '' } = await sts.send(new GetCallerIdentityCommand());
   const partition = Arn.split(':')[1];
   if (!id || !partition) throw new Error('STS named no account');
-  return { id, partition, ...(!AWS_HOST.test(host) && { otherHost: host }) };
+  return { id, partition, ...(!isAwsHost(host) && { otherHost: host }) };
 }
 
 function findCredentials(profile: AwsProfile, role: string | undefined): Credentials {

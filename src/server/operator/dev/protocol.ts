@@ -9,13 +9,12 @@ import { type ResetParts, reset } from './reset.ts';
 export interface DevServiceParts extends ResetParts {
   readonly caller: Caller;
   readonly region: Region;
-  readonly domains: readonly string[];
 }
 
 /** Returns the protocol that serves the reset operation, which runs as `caller`. */
-export function devProtocol({ caller, region, domains, ...parts }: DevServiceParts): DevProtocol {
+export function devProtocol({ caller, region, ...parts }: DevServiceParts): DevProtocol {
   const operation = reset(parts);
   const operations = new Map([[operation.name, operation]]);
   const service = { name: OPERATOR_SERVICE, eventSource: OPERATOR_EVENTS, operations };
-  return new DevProtocol({ service, caller, region, domains });
+  return new DevProtocol({ service, caller, region });
 }

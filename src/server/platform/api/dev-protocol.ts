@@ -4,7 +4,6 @@ import { ServiceError } from '../../../base/errors.ts';
 import type { Region } from '../../../base/ids.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
-import { refuseCrossSiteRequest } from '../auth/dev/cross-site.ts';
 import { isSignedForS3 } from './bucket-host.ts';
 import { statusOf } from './errors.ts';
 import type { BufferedRoute, Protocol, Reply } from './protocol.ts';
@@ -20,24 +19,15 @@ export interface DevProtocolParts {
   /** The caller that the audit log records for a reset. */
   readonly caller: Caller;
   readonly region: Region;
-  /**
-   * Additional domains under which clients may address this server. They are used in the cross-site check.
-   */
-  readonly domains: readonly string[];
 }
 
-/** Accepts a reset without a signature, but refuses cross-site requests. */
+/** Accepts a reset without a signature. */
 export class DevProtocol implements Protocol {
   readonly authenticator: Authenticator;
   readonly #reset: BufferedRoute;
 
-  constructor({ service, caller, region, domains }: DevProtocolParts) {
-    this.authenticator = {
-      authenticate(head) {
-        refuseCrossSiteRequest(head, domains);
-        return { caller, region };
-      },
-    };
+  constructor({ service, caller, region }: DevProtocolParts) {
+    this.authenticator = { authenticate: () => ({ caller, region }) };
     this.#reset = {
       streamed: false,
       bound: bindOperation(service, 'Reset'),

@@ -4,13 +4,13 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { randomUUID } from '../../../base/crypto/random.ts';
-import { parseLongXml, type XmlNode } from '../api/rest-xml/xml.ts';
+import type { XmlNode } from '../api/rest-xml/xml.ts';
 import { BucketError } from './errors.ts';
 import type { BucketSettings } from './settings.ts';
 import { defaultLimits, type RetryLimits, Transport } from './transport.ts';
 import { type Chunks, PartBudget, Upload, type WriteOptions } from './upload.ts';
 
-const MAX_PAGE_BYTES = 4 * 1024 ** 2;
+const PAGE = { root: 'ListBucketResult', maxBytes: 4 * 1024 ** 2 };
 /** A listing fails after this many consecutive pages without objects, so that it cannot run forever. */
 const MAX_EMPTY_PAGES = 1000;
 
@@ -94,7 +94,7 @@ export class BucketClient {
     key: string,
     { start = 0, end, mayEndEarly, signal }: ReadOptions = {},
   ): AsyncGenerator<Buffer> {
-    const request = { method: 'GET', key, accept: [404, 416], signal } as const;
+    const request = { method: 'GET', key, accept: ['NoSuchKey', 'InvalidRange'], signal } as const;
     let retry = this.#transport.retrier(request);
     let at = start;
     let progress = start;
@@ -104,10 +104,11 @@ export class BucketClient {
       try {
         const isWhole = at === 0 && end === undefined;
         const headers = isWhole ? {} : { Range: `bytes=${at}-${end === undefined ? '' : end - 1}` };
-        reply = await this.#transport.send({ ...request, headers });
-        if (reply.statusCode === 404) throw this.#error('missing', key, 'is missing');
-        if (reply.statusCode === 416 && mayEndEarly && first === undefined) return;
-        if (reply.statusCode === 416) throw this.#error('damaged', key, 'is too short');
+        const opened = await this.#transport.open({ ...request, headers });
+        if (opened === 'NoSuchKey') throw this.#error('missing', key, 'is missing');
+        if (opened === 'InvalidRange' && mayEndEarly && first === undefined) return;
+        if (opened === 'InvalidRange') throw this.#error('damaged', key, 'is too short');
+        reply = opened;
         const range = rangeOf(reply);
         first ??= range;
         if (end === undefined || (mayEndEarly && range.size < end)) end = range.size;
@@ -151,14 +152,12 @@ export class BucketClient {
 
   /** Returns an object's size in bytes, or undefined if the object or the bucket is missing. */
   size(key: string): Promise<number | undefined> {
-    return this.#transport.call({ method: 'HEAD', key, accept: [404] }, (reply) =>
-      reply.statusCode === 404 ? undefined : parseSize(reply.headers['content-length']),
-    );
+    return this.#transport.head({ key }, (headers) => parseSize(headers['content-length']));
   }
 
   /** Removes an object, if it exists. */
   remove(key: string): Promise<void> {
-    return this.#transport.call({ method: 'DELETE', key, accept: [404] }, () => {});
+    return this.#transport.delete({ key });
   }
 
   /** Yields the objects whose keys begin with `under` and sort after `after`, in the store's order. */
@@ -173,11 +172,7 @@ export class BucketClient {
         'start-after': after === undefined || token !== undefined ? undefined : prefix + after,
         'continuation-token': token,
       };
-      const page = await this.#transport.call({ method: 'GET', query }, async (reply) =>
-        parsePage(
-          await parseLongXml(await this.#transport.buffer(reply, MAX_PAGE_BYTES), 'ListBucketResult'),
-        ),
-      );
+      const page = await this.#transport.document({ method: 'GET', query }, PAGE, parsePage);
       const objects = page.objects.filter(({ key }) => key.startsWith(prefix + under));
       emptyPages = objects.length > 0 ? 0 : emptyPages + 1;
       if (emptyPages > MAX_EMPTY_PAGES || (token !== undefined && page.token === token))

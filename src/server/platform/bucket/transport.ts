@@ -4,21 +4,32 @@
  *
  * An attempt therefore fails if the store makes too little progress, and every buffered reply has a size
  * limit. Network errors and transient statuses are retried with backoff, within `RetryLimits`. Any other
- * refusal becomes a BucketError at once, with advice for the operator.
+ * error document of the store becomes a BucketError at once, with advice for the operator.
+ *
+ * A status alone is never believed, because a gateway may have sent it (base/aws/evidence.ts). Each public
+ * method checks the evidence for its kind of request, and callers name the errors that they handle by their
+ * codes. A reply without evidence is retried like a network error.
  */
 
-import { createHash } from 'node:crypto';
-import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
+import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
+import {
+  describesObject,
+  describeUnexpected,
+  hasServiceHeader,
+  isTransientStatus,
+} from '../../../base/aws/evidence.ts';
 import { authoritiesFile, TrustMaterial } from '../../../base/files/trust/material.ts';
 import { asConnectionError } from '../../../base/net/connection-error.ts';
 import { createAgent, startRequest } from '../../../base/net/outgoing.ts';
 import { Backoff } from '../../../base/processes/backoff.ts';
 import { release } from '../../../base/release-buffer.ts';
 import { printable } from '../../../base/text/printable.ts';
+import { parseLongXml, type XmlNode } from '../api/rest-xml/xml.ts';
 import type { AwsCredentials } from './aws-files.ts';
 import { BucketError } from './errors.ts';
+import { Payload } from './payload.ts';
 import { type BucketProfile, loadProfile } from './profile.ts';
 import { parseXmlError, type S3Query, s3Path } from './s3-wire.ts';
 import { type BucketSettings, isStoreRegion, parseBucketUrl } from './settings.ts';
@@ -49,7 +60,7 @@ const MAX_ERROR_BYTES = 64 * 1024;
 const ACCESS_MS = 10_000;
 /** The Region to try first. Most stores either accept it or report their own Region in the error. */
 const FIRST_REGION = 'us-east-1';
-const TRANSIENT_STATUS = [408, 429, 500, 502, 503, 504];
+const MAX_ETAG_LENGTH = 256;
 const TRANSIENT_CODES = [
   'RequestTimeout',
   'ConditionalRequestConflict',
@@ -57,38 +68,30 @@ const TRANSIENT_CODES = [
   'IncompleteBody',
 ];
 
-/** A request body and its SHA-256, which is signed so that the store rejects changed bytes. */
-export class Payload {
-  readonly chunks: Uint8Array[] = [];
-  size = 0;
-  readonly #hash = createHash('sha256');
+/** The errors of a store that a caller can handle itself, with their statuses. */
+const STATUS_OF_CODE = {
+  NoSuchKey: 404,
+  NoSuchUpload: 404,
+  PreconditionFailed: 412,
+  InvalidRange: 416,
+} as const;
+type StoreCode = keyof typeof STATUS_OF_CODE;
 
-  add(chunk: Uint8Array): this {
-    this.chunks.push(chunk);
-    this.size += chunk.length;
-    this.#hash.update(chunk);
-    return this;
-  }
-
-  get sha256(): string {
-    return this.#hash.copy().digest('hex');
-  }
-
-  /** The body's MD5 in base64. It is computed on each access. */
-  get md5(): string {
-    return this.chunks.reduce((hash, chunk) => hash.update(chunk), createHash('md5')).digest('base64');
-  }
+/** A successful reply that has not been checked for evidence yet, and its request. */
+interface Exchange {
+  readonly reply: IncomingMessage;
+  readonly call: ClientRequest;
 }
 
-export interface BucketRequest {
+export interface BucketRequest<Code extends StoreCode = StoreCode> {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
   /** The object key, relative to the prefix. It is absent for a request to the bucket itself. */
   readonly key?: string;
   readonly query?: S3Query;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Payload;
-  /** The error statuses (300 and above) that the caller handles itself. */
-  readonly accept?: readonly number[];
+  /** The error codes that the caller handles itself. They are returned instead of a result. */
+  readonly accept?: readonly Code[];
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -135,21 +138,91 @@ export class Transport {
     return key === undefined ? this.url : `${this.url}/${printable(key)}`;
   }
 
+  /** Makes one attempt to GET or HEAD an object. The caller MUST read or destroy the response. */
+  async open<Code extends StoreCode = never>(request: BucketRequest<Code>): Promise<IncomingMessage | Code> {
+    const sent = await this.#send(request);
+    if (typeof sent === 'string') return sent;
+    const { reply } = sent;
+    // No object is stored as HTML. A gateway may serve its error pages from a bucket, with S3's headers.
+    if (etagOf(reply) !== undefined && !reply.headers['content-type']?.startsWith('text/html')) return reply;
+    reply.destroy();
+    throw unexpected(reply);
+  }
+
+  /** Returns what `read` takes from an object's headers, or undefined if the store finds no object. */
+  head<T>(
+    target: Pick<BucketRequest, 'key' | 'signal'>,
+    read: (headers: IncomingHttpHeaders) => T,
+  ): Promise<T | undefined> {
+    const request = { ...target, method: 'HEAD', accept: ['NoSuchKey'] } as const;
+    return this.#withRetries(request, async () => {
+      const reply = await this.open(request);
+      if (reply === 'NoSuchKey') return undefined;
+      // Reading to the end frees the connection for the next request.
+      await this.#buffer(reply, 0);
+      return read(reply.headers);
+    });
+  }
+
+  /** Stores an object or a part. The evidence is an ETag without a body, after all content was sent. */
+  put<Code extends StoreCode = never>(
+    target: Omit<BucketRequest<Code>, 'method'>,
+  ): Promise<{ readonly etag: string } | Code> {
+    const request = { ...target, method: 'PUT' } as const;
+    return this.#withRetries(request, async () => {
+      const sent = await this.#send(request);
+      if (typeof sent === 'string') return sent;
+      const { reply, call } = sent;
+      const isEarly = !call.writableFinished;
+      const body = await this.#buffer(reply, MAX_ERROR_BYTES);
+      const etag = etagOf(reply);
+      if (etag === undefined || body.length > 0 || isEarly) throw unexpected(reply);
+      return { etag };
+    });
+  }
+
   /**
-   * Sends a request with retries, and returns the result of `read`. An error in `read` also causes a retry.
+   * Deletes an object or a multipart upload, if it exists. The evidence is a header of the store. If the reply
+   * has none, a GET must confirm the deletion.
    */
-  async call<T>(request: BucketRequest, read: (reply: IncomingMessage) => T | Promise<T>): Promise<T> {
+  delete(target: Pick<BucketRequest, 'key' | 'query'>): Promise<void> {
+    const request = { ...target, method: 'DELETE', accept: ['NoSuchKey', 'NoSuchUpload'] } as const;
+    return this.#withRetries(request, async () => {
+      const sent = await this.#send(request);
+      if (typeof sent === 'string') return;
+      const { reply } = sent;
+      if ((await this.#buffer(reply, MAX_ERROR_BYTES)).length > 0) throw unexpected(reply);
+      if (!hasServiceHeader(reply.headers)) await this.#confirmError(request, reply);
+    });
+  }
+
+  /**
+   * Returns what `read` takes from the reply's XML document. The evidence is the name of its root element. An
+   * error in `read` causes a retry.
+   */
+  document<T, Code extends StoreCode = never>(
+    request: BucketRequest<Code>,
+    { root, maxBytes }: { readonly root: string; readonly maxBytes: number },
+    read: (document: XmlNode) => T,
+  ): Promise<T | Code> {
+    return this.#withRetries(request, async () => {
+      const sent = await this.#send(request);
+      if (typeof sent === 'string') return sent;
+      const body = await this.#buffer(sent.reply, maxBytes);
+      const document = await parseLongXml(body, root).catch(() => undefined);
+      if (document !== undefined) return read(document);
+      // The completion of a multipart upload can fail after its status 200 was sent.
+      const code = parseXmlError(body)?.code;
+      throw code ? new Error(code.slice(0, 300)) : unexpected(sent.reply);
+    });
+  }
+
+  async #withRetries<T>(request: BucketRequest, attempt: () => Promise<T>): Promise<T> {
     const retry = this.retrier(request);
     for (;;) {
-      let reply: IncomingMessage | undefined;
       try {
-        reply = await this.send(request);
-        const result = await read(reply);
-        // Reading to the end frees the connection for the next request.
-        if (!reply.destroyed) await this.buffer(reply, MAX_ERROR_BYTES);
-        return result;
+        return await attempt();
       } catch (error) {
-        reply?.destroy();
         await retry(error);
       }
     }
@@ -180,39 +253,64 @@ export class Transport {
   }
 
   /**
-   * Makes one attempt. If the store reports another Region, the request is repeated once for that Region. The
-   * caller MUST read or destroy the response.
+   * Makes one attempt, and returns the successful exchange or an accepted error code. If the store reports
+   * another Region, the request is repeated once for that Region. The caller MUST read or destroy the reply.
    */
-  async send(
-    request: BucketRequest,
+  async #send<Code extends StoreCode>(
+    request: BucketRequest<Code>,
     followsRegion = this.#settings.region === null,
-  ): Promise<IncomingMessage> {
+  ): Promise<Exchange | Code> {
     const lacksMd5 = request.method === 'PUT' && !this.#sendsMd5;
     const access = await this.#loadAccess();
-    const reply = await this.#exchange(request, access);
+    const sent = await this.#exchange(request, access);
+    const { reply } = sent;
     const status = reply.statusCode ?? 0;
     this.hasSeenVersion ||= (reply.headers['x-amz-version-id'] ?? 'null') !== 'null';
-    if (status < 300 || (status !== 404 && request.accept?.includes(status))) return reply;
+    if (status < 300) return sent;
     const { code, message, region } = await this.#readError(reply);
-    if (status === 400 && followsRegion) {
-      const named =
-        region ?? (request.method === 'HEAD' ? await this.#askRegion(request, access) : undefined);
-      if (named !== undefined && named !== access.region) {
-        this.#namedRegion = named;
-        return this.send(request, false);
-      }
+    if (status === 400 && followsRegion && region !== undefined && region !== access.region) {
+      this.#namedRegion = region;
+      return this.#send(request, false);
     }
-    if (request.accept?.includes(status) && code !== 'NoSuchBucket') return reply;
+    // A reply to HEAD has no error document, so a header of the store must identify it.
+    const isStoreHead = request.method === 'HEAD' && hasServiceHeader(reply.headers);
+    const accepted = request.accept?.find(
+      (each) => STATUS_OF_CODE[each] === status && (each === code || isStoreHead),
+    );
+    if (accepted !== undefined) return accepted;
     const answer = printable(`${status} ${code} ${message}`.trim().slice(0, 300));
-    if (TRANSIENT_STATUS.includes(status) || TRANSIENT_CODES.includes(code)) throw new Error(answer);
+    if (isTransientStatus(status) || TRANSIENT_CODES.includes(code)) throw new Error(answer);
+    if (request.method === 'HEAD')
+      return this.#confirmError(request, reply).catch((error: unknown) => {
+        // The GET may have found the Region for which the HEAD would have succeeded.
+        if (followsRegion && (this.#namedRegion ?? access.region) !== access.region)
+          return this.#send(request, false);
+        throw error;
+      });
+    if (code === '') throw unexpected(reply);
     if (status === 400 && lacksMd5) {
       this.#sendsMd5 = true;
-      return this.send(request, followsRegion);
+      return this.#send(request, followsRegion);
     }
     throw new BucketError(
       'refused',
       `${this.#endpoint.origin} refused ${request.method} ${this.nameOf(request.key)} (${answer}). ${adviceFor(status, code)}`.trim(),
     );
+  }
+
+  /**
+   * Requests the same target with a GET, to obtain the error document that `reply` cannot have. Returns its
+   * code if the request accepts it. Rejects after any other reply, including a success.
+   */
+  async #confirmError<Code extends StoreCode>(
+    request: BucketRequest<Code>,
+    reply: IncomingMessage,
+  ): Promise<Code> {
+    const accept = [...(request.accept ?? []), 'InvalidRange'] as const;
+    const sent = await this.#send({ ...request, method: 'GET', headers: { Range: 'bytes=0-0' }, accept });
+    if (typeof sent !== 'string') sent.reply.destroy();
+    else if (sent !== 'InvalidRange') return sent;
+    throw unexpected(reply);
   }
 
   /**
@@ -244,7 +342,7 @@ export class Transport {
   }
 
   /** Returns a reply's body. Rejects if it is longer than `maxBytes`. */
-  async buffer(reply: IncomingMessage, maxBytes: number): Promise<Buffer> {
+  async #buffer(reply: IncomingMessage, maxBytes: number): Promise<Buffer> {
     const chunks: Buffer[] = [];
     let size = 0;
     for await (const chunk of this.chunks(reply)) {
@@ -267,17 +365,8 @@ export class Transport {
       code = '',
       message = '',
       region,
-    } = parseXmlError(await this.buffer(reply, MAX_ERROR_BYTES)) ?? {};
+    } = parseXmlError(await this.#buffer(reply, MAX_ERROR_BYTES)) ?? {};
     return { code, message, region: [reply.headers['x-amz-bucket-region'], region].find(isStoreRegion) };
-  }
-
-  /**
-   * Finds the bucket's Region by provoking an error with a listing, because a failed HEAD has no error
-   * document.
-   */
-  async #askRegion({ signal }: BucketRequest, access: BucketAccess): Promise<string | undefined> {
-    const query = { 'list-type': '2', prefix: this.prefix, 'max-keys': '1' };
-    return (await this.#readError(await this.#exchange({ method: 'GET', query, signal }, access))).region;
   }
 
   async #loadAccess(): Promise<BucketAccess> {
@@ -293,7 +382,7 @@ export class Transport {
     return { credentials: profile.credentials, region, ca: this.#ca?.current };
   }
 
-  #exchange(request: BucketRequest, { credentials, region, ca }: BucketAccess): Promise<IncomingMessage> {
+  #exchange(request: BucketRequest, { credentials, region, ca }: BucketAccess): Promise<Exchange> {
     this.#closed.signal.throwIfAborted();
     const { method, key, query, body = new Payload(), signal } = request;
     signal?.throwIfAborted();
@@ -333,7 +422,7 @@ export class Transport {
         // never read the rest.
         reply.on('close', () => call.writableFinished || call.destroy());
         releaseParsedChunks(reply);
-        resolve(reply);
+        resolve({ reply, call });
       });
       if (this.#progress !== undefined && body.size > PROGRESS_BYTES)
         return void writeInSteps(call, body, this.#progress);
@@ -368,6 +457,16 @@ function releaseParsedChunks(reply: IncomingMessage): void {
   reply.prependOnceListener('end', () => socket.off('data', release));
 }
 
+/** Returns the ETag of a reply about an object, or undefined if it has none from the store. */
+const etagOf = ({ headers }: IncomingMessage): string | undefined =>
+  headers.etag && headers.etag.length <= MAX_ETAG_LENGTH && describesObject(headers)
+    ? headers.etag
+    : undefined;
+
+/** Returns the error for a reply without evidence. It is no BucketError, so the request is retried. */
+const unexpected = ({ statusCode = 0 }: IncomingMessage): Error =>
+  new Error(`${describeUnexpected(statusCode)}. ${adviceFor(statusCode, '')}`.trim());
+
 const stalled = (): Error => new Error('the store stalled');
 
 /** Describes a failed attempt. */
@@ -385,7 +484,7 @@ function adviceFor(status: number, code: string): string {
   if (code === 'NoSuchBucket') return 'Create the bucket first.';
   if (code === 'RequestTimeTooSkewed') return 'Check the clocks of both machines.';
   if (status === 401 || status === 403) return 'Check the credentials and their permissions.';
-  return status < 400 || code === 'AuthorizationHeaderMalformed'
+  return (status >= 300 && status < 400) || code === 'AuthorizationHeaderMalformed'
     ? 'Check the endpoint and the Region, which you can set as `region` in the credentials file.'
     : '';
 }

@@ -6,9 +6,10 @@
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
 import { accountOfParty, currentParty } from '../../../base/scheduling/party.ts';
-import { parseXml, writeXml } from '../api/rest-xml/xml.ts';
+import { writeXml } from '../api/rest-xml/xml.ts';
 import { BucketError } from './errors.ts';
-import { type BucketRequest, Payload, type Transport } from './transport.ts';
+import { Payload } from './payload.ts';
+import type { BucketRequest, Transport } from './transport.ts';
 
 /**
  * The part size. S3 clients send parts of 8 MiB, and each such part should still fit one request after
@@ -163,10 +164,14 @@ export class Upload {
 
   async #put(body: Payload): Promise<boolean> {
     const headers = { ...this.#metadata, ...this.#condition };
-    const request = { ...this.#target, method: 'PUT', headers, body, accept: [412] } as const;
-    const isStored = await this.#transport.call(request, (reply) => reply.statusCode !== 412);
+    const result = await this.#transport.put({
+      ...this.#target,
+      headers,
+      body,
+      accept: ['PreconditionFailed'],
+    });
     this.#onSent?.(body.chunks);
-    return isStored || this.#isOwn();
+    return result !== 'PreconditionFailed' || this.#isOwn();
   }
 
   /**
@@ -179,10 +184,7 @@ export class Upload {
     this.#uploadId ??= await this.#create();
     await this.#etags.at(-PARTS_IN_FLIGHT);
     const query = { partNumber: String(this.#etags.length + 1), uploadId: this.#uploadId };
-    const etag = this.#transport.call({ ...this.#target, method: 'PUT', query, body }, ({ headers }) => {
-      if (!headers.etag || headers.etag.length > 256) throw new Error('the reply has no ETag');
-      return headers.etag;
-    });
+    const etag = this.#transport.put({ ...this.#target, query, body }).then((part) => part.etag);
     // Ignore a rejection here. It is reported when the ETag is awaited.
     etag
       .then(
@@ -200,9 +202,9 @@ export class Upload {
       query: { uploads: '' },
       headers: this.#metadata,
     } as const;
-    return this.#transport.call(request, async (reply) => {
-      const body = await this.#transport.buffer(reply, MAX_REPLY_BYTES);
-      const id = parseXml(body, 'InitiateMultipartUploadResult').one('UploadId')?.text;
+    const expected = { root: 'InitiateMultipartUploadResult', maxBytes: MAX_REPLY_BYTES };
+    return this.#transport.document(request, expected, (result) => {
+      const id = result.one('UploadId')?.text;
       if (!id) throw new Error('the reply has no upload id');
       return id;
     });
@@ -210,22 +212,18 @@ export class Upload {
 
   async #complete(): Promise<boolean> {
     const Part = (await Promise.all(this.#etags)).map((ETag, i) => ({ PartNumber: String(i + 1), ETag }));
-    const request: BucketRequest = {
+    const request = {
       ...this.#target,
       method: 'POST',
       query: { uploadId: this.#uploadId },
       headers: { 'Content-Type': 'application/xml', ...this.#condition },
       body: new Payload().add(Buffer.from(writeXml('CompleteMultipartUpload', { Part }))),
-      accept: [404, 412],
-    };
-    const status = await this.#transport.call(request, async (reply) => {
-      // Parse the body, because a completion can fail after its status 200 was sent.
-      if (reply.statusCode === 200)
-        parseXml(await this.#transport.buffer(reply, MAX_REPLY_BYTES), 'CompleteMultipartUploadResult');
-      return reply.statusCode;
-    });
-    if (status === 200 || (await this.#isOwn())) return true;
-    if (status === 412) return false;
+      accept: ['NoSuchUpload', 'NoSuchKey', 'PreconditionFailed'],
+    } as const;
+    const expected = { root: 'CompleteMultipartUploadResult', maxBytes: MAX_REPLY_BYTES };
+    const result = await this.#transport.document(request, expected, () => 'stored' as const);
+    if (result === 'stored' || (await this.#isOwn())) return true;
+    if (result === 'PreconditionFailed') return false;
     throw new BucketError(
       'unavailable',
       `The store lost the upload of ${this.#transport.nameOf(this.#target.key)}.`,
@@ -233,9 +231,10 @@ export class Upload {
   }
 
   /** Whether the stored object was written by this upload, in an attempt whose response was lost. */
-  #isOwn(): Promise<boolean> {
-    const request = { ...this.#target, method: 'HEAD', accept: [404] } as const;
-    return this.#transport.call(request, ({ headers }) => headers[WRITE_ID] === this.#metadata[WRITE_ID]);
+  async #isOwn(): Promise<boolean> {
+    return (
+      (await this.#transport.head(this.#target, (headers) => headers[WRITE_ID])) === this.#metadata[WRITE_ID]
+    );
   }
 
   /**
@@ -244,7 +243,8 @@ export class Upload {
    */
   async #abort(): Promise<void> {
     if (this.#uploadId === undefined) return;
-    const request = { method: 'DELETE', key: this.#target.key, query: { uploadId: this.#uploadId } } as const;
-    await this.#transport.call(request, () => {}).catch(() => {});
+    await this.#transport
+      .delete({ key: this.#target.key, query: { uploadId: this.#uploadId } })
+      .catch(() => {});
   }
 }

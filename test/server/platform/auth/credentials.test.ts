@@ -45,7 +45,7 @@ const EXPIRED = { code: 'ExpiredTokenException' };
 
 const verifier = (more: Partial<SigV4Parts> = {}) => new SigV4Verifier({ ...parts, ...more }, policies);
 const dev = (more: Partial<DevParts> = {}) =>
-  new DevAuthenticator({ ...parts, ensureAccount: async () => undefined, domains: [], ...more }, policies);
+  new DevAuthenticator({ ...parts, ensureAccount: async () => undefined, ...more }, policies);
 
 async function userKey() {
   const user = await createEntity(rows, 'user', randomUUID());
@@ -198,11 +198,6 @@ for (const [way, send] of Object.entries(ways)) {
     ['a malformed session token', { ...key, sessionToken: 'test' }, MalformedSessionToken],
   ] as const)
     test(`a signature ${way} is refused with ${name}`, () => assert.rejects(send(verifier(), signer), error));
-
-  test(`with --dev, a signature ${way} is refused from another site, or under its name`, async () => {
-    await assert.rejects(send(dev(), key, { host: 'example.com' }), /example.com could belong to any site/);
-    await assert.rejects(send(dev(), key, { added: { origin: 'https://example.com' } }), /from other sites/);
-  });
 }
 
 test('a URL of either version is refused under a host name that the server does not have', async () => {
@@ -266,16 +261,6 @@ describe('with --dev', () => {
     assert.rejects(inHeader(dev(), key, { added: { 'x-amz-content-sha256': hash('sha256', 'other') } }), {
       code: 'InvalidSignatureException',
     }));
-
-  test('only pages of this machine, of the server and of its domain may call', async () => {
-    const from = (origin: string) =>
-      inHeader(dev({ domains: ['example.org'] }), key, { host: '192.0.2.1:4566', added: { origin } });
-    for (const host of ['localhost:3000', '127.0.0.1', '[::1]', '192.0.2.1', 'app.example.org'])
-      await from(`http://${host}`);
-    for (const host of ['192.0.2.2', '[2001:db8::1]', 'badexample.org', 'b.s3.amazonaws.com'])
-      await assert.rejects(from(`http://${host}`), /from other sites/);
-    await assert.rejects(from('null'), /from other sites/);
-  });
 });
 
 describe('a key of the console', () => {

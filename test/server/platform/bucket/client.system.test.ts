@@ -16,6 +16,7 @@ import {
 import {
   type Fault,
   type FaultyProxy,
+  GATEWAY_FAULTS,
   startFaultyProxy,
   usualFaults,
 } from '../../../support/faulty-proxy.ts';
@@ -67,6 +68,55 @@ for (const { name, start, skip } of stores) {
       await bucket.remove('a/101');
       assert.deepEqual([await bucket.size('a/101'), await bucket.size('a/102')], [undefined, 18_000]);
       await assert.rejects(buffer(bucket.read('a/101')), { code: 'missing' });
+    });
+
+    test('a reply of a gateway shows neither success nor absence', async () => {
+      const settings = { ...store.newPrefix(), endpoint: proxy.endpoint };
+      const bucket = new BucketClient(settings, { attempts: 1 });
+      const bytes = randomBytes(1000);
+      proxy.choose = () => undefined;
+      await bucket.put('a', bytes);
+      const calls = {
+        put: () => bucket.put('b', bytes),
+        putIfAbsent: () => bucket.put('b', bytes, { ifAbsent: true }),
+        get: () => bucket.get('a', 1000),
+        range: () => buffer(bucket.read('a', { start: 0, end: 1000 })),
+        openRange: () => buffer(bucket.read('a', { start: 0, end: 2000, mayEndEarly: true })),
+        size: () => bucket.size('a'),
+        remove: () => bucket.remove('a'),
+        list: () => bucket.list().next(),
+      };
+      for (const fault of GATEWAY_FAULTS)
+        for (const [name, call] of Object.entries(calls)) {
+          // The gateway fails once, or for good.
+          for (const choose of [inTurn(fault), () => fault]) {
+            proxy.choose = choose;
+            await assert.rejects(call(), { code: 'unavailable' }, `${name} after ${fault}`);
+          }
+        }
+    });
+
+    test('each step of an upload is repeated after a reply of a gateway', async () => {
+      const bytes = randomBytes(PART_BYTES + 5);
+      for (const fault of ['static-page', 'not-found'] as const) {
+        const seen = new Set<string>();
+        const bucket = open(({ method, url }) =>
+          seen.size < seen.add(`${method} ${url}`).size ? fault : undefined,
+        );
+        assert.ok(await bucket.put('large', bytes, { ifAbsent: true }));
+        assert.ok(await bucket.put('small', bytes.subarray(0, 5), { ifAbsent: true }));
+        assert.deepEqual([await bucket.size('large'), await bucket.size('small')], [bytes.length, 5]);
+        assert.ok((await bucket.get('large', bytes.length))?.equals(bytes));
+      }
+    });
+
+    test('a store without request IDs confirms absence with a GET', async () => {
+      const bucket = open(() => 'no-request-id');
+      await bucket.checkAccess();
+      await bucket.put('empty', Buffer.alloc(0));
+      assert.equal(await bucket.size('empty'), 0);
+      await bucket.remove('empty');
+      assert.equal(await bucket.size('empty'), undefined);
     });
 
     test('large objects share one part of memory, and a cut read resumes', async () => {

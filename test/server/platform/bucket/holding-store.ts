@@ -83,7 +83,9 @@ export class HoldingStore {
     const answer = (limit?: number): void => {
       if (method === 'PUT') this.objects.set(url, body);
       const object = this.objects.get(url);
-      if (method === 'PUT' || object === undefined) return void reply.writeHead(object ? 200 : 404).end();
+      reply.setHeader('x-amz-request-id', '1');
+      if (object === undefined) return void reply.writeHead(404).end('<Error><Code>NoSuchKey</Code></Error>');
+      if (method === 'PUT') return void reply.writeHead(200, { ETag: 'a' }).end();
       const bytes = object.subarray(start, last + 1);
       const range = `bytes ${start}-${start + bytes.length - 1}/${object.length}`;
       reply.writeHead(206, { ETag: 'a', 'Content-Length': bytes.length, 'Content-Range': range });

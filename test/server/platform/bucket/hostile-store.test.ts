@@ -13,13 +13,17 @@ import { parseBucketUrl, parseEndpoint } from '../../../../src/server/platform/b
 
 Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' });
 
+const INVALID_REQUEST = '<Error><Code>InvalidRequest</Code></Error>';
+
 async function open(
   t: TestContext,
   listener: RequestListener,
   stallMs = 10_000,
   { scheme = 'http', ca = null as string | null, attempts = 2 } = {},
 ): Promise<BucketClient> {
-  const server = createServer(listener);
+  const server = createServer((request, reply) =>
+    listener(request, reply.setHeader('x-amz-request-id', '1').setHeader('ETag', 'a')),
+  );
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => server.close().closeAllConnections());
   const endpoint = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -97,6 +101,21 @@ test('a missing bucket is not mistaken for a missing object', async (t) => {
   await assert.rejects(bucket.get('a', 1), { code: 'refused', message: /Create the bucket/ });
 });
 
+test('an upload is not stored if the reply comes before its end, or has a body', async (t) => {
+  const early = await open(t, (_, reply) => reply.writeHead(200, { 'Content-Length': 0 }).flushHeaders());
+  await assert.rejects(early.put('a', Buffer.alloc(8 * 1024 ** 2)), { code: 'unavailable' });
+  const failed = await open(t, (request, reply) =>
+    request.resume().on('end', () => reply.end('<Error><Code>InternalError</Code></Error>')),
+  );
+  await assert.rejects(failed.put('a', Buffer.from('content')), { code: 'unavailable' });
+  await assert.rejects(failed.remove('a'), { code: 'unavailable' });
+});
+
+test('a page that a gateway serves from a bucket is not the object', async (t) => {
+  const bucket = await open(t, (_, reply) => reply.setHeader('Content-Type', 'text/html').end('<html>'));
+  await assert.rejects(bucket.get('a', 100), { code: 'unavailable' });
+});
+
 test('a store that ignores conditional writes is refused', async (t) => {
   await assert.rejects((await open(t, (_, reply) => reply.end())).checkAccess(), /ignores If-None-Match/);
 });
@@ -109,7 +128,7 @@ test('a store that demands Content-MD5 gets it within one attempt, and from then
     const header = request.headers['content-md5'];
     received.push(header);
     const isValid = header === hash('md5', await buffer(request), 'base64');
-    reply.writeHead(isValid ? 200 : 400).end();
+    reply.writeHead(isValid ? 200 : 400).end(isValid ? '' : INVALID_REQUEST);
   };
   const bucket = await open(t, demandMd5, 10_000, { attempts: 1 });
   await bucket.put('a', body);
@@ -121,7 +140,7 @@ test('an upload that is also rejected with Content-MD5 is not repeated again', a
   let requests = 0;
   const bucket = await open(t, (_, reply) => {
     requests++;
-    reply.writeHead(400).end();
+    reply.writeHead(400).end(INVALID_REQUEST);
   });
   await assert.rejects(bucket.put('a', Buffer.from('content')), { code: 'refused' });
   assert.equal(requests, 2);

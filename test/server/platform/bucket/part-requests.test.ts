@@ -26,6 +26,7 @@ test('a part that is read from its start takes two requests, and no more bytes t
     const body = sealed.subarray(start, last + 1);
     const range = `bytes ${start}-${start + body.length - 1}/${sealed.length}`;
     sent.push(body.length);
+    reply.setHeader('x-amz-request-id', '1');
     reply.writeHead(206, { ETag: 'a', 'Content-Length': body.length, 'Content-Range': range }).end(body);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -11,7 +11,10 @@ import { temporaryFolder } from '../audit/sample.ts';
 
 type Refusal = (reply: ServerResponse) => void;
 
-const inHeader: Refusal = (reply) => reply.writeHead(400, { 'x-amz-bucket-region': 'garage' }).end();
+const inHeader: Refusal = (reply) =>
+  reply
+    .writeHead(400, { 'x-amz-bucket-region': 'garage' })
+    .end('<Error><Code>AuthorizationHeaderMalformed</Code></Error>');
 const inDocument =
   (region: () => string): Refusal =>
   (reply) =>
@@ -25,7 +28,9 @@ async function open(t: TestContext, refuse: Refusal, { line = '', region = null 
   const server = createServer((request, reply) => {
     signed.push(request.headers.authorization?.split('/')[2]);
     request.resume();
-    if (signed.at(-1) === 'garage') reply.writeHead(200, { 'Content-Length': 1 }).end('x');
+    const body = request.method === 'PUT' ? '' : 'x';
+    const headers = { 'Content-Length': body.length, ETag: `"${'0'.repeat(32)}"` };
+    if (signed.at(-1) === 'garage') reply.writeHead(200, headers).end(body);
     else refuse(reply);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -4,10 +4,19 @@
  * delete markers, which loses their order.
  *
  * The source may be hostile. So no redirect is followed, each buffered reply has a size limit, and a silent
- * connection times out.
+ * connection times out. Each public method also requires evidence that the store itself has answered
+ * (base/aws/evidence.ts), and treats any other reply as a transient error.
  */
-import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
+import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import aws4 from 'aws4';
+import {
+  describesObject,
+  describeUnexpected,
+  hasServiceHeader,
+  isFromService,
+  isTransientStatus,
+  UNEXPECTED_REPLY,
+} from '../../../../base/aws/evidence.ts';
 import { messageOf } from '../../../../base/errors.ts';
 import { commandRoute, createAgent, startRequest } from '../../../../base/net/outgoing.ts';
 import { retry } from '../../../../base/scheduling/retry.ts';
@@ -23,6 +32,8 @@ const MAX_ERROR_BYTES = 64 * 1024;
  * under 4 MiB.
  */
 const MAX_DOCUMENT_BYTES = 8 * 1024 ** 2;
+/** The document of a subresource, such as `?tagging`, is never larger than this. */
+const MAX_SUBRESOURCE_BYTES = 64 * 1024;
 
 /** HTTP headers. Each character of a value stands for one byte, as in the headers that Node receives. */
 export type Headers = Readonly<Record<string, string>>;
@@ -39,6 +50,11 @@ export interface WriteRequest extends Omit<ReadRequest, 'method'> {
   readonly method: 'PUT' | 'POST' | 'DELETE';
   /** The body. A streamed body needs the headers `content-length` and `x-amz-content-sha256`. */
   readonly body?: Buffer | AsyncIterable<Buffer>;
+}
+
+interface Exchange {
+  readonly reply: IncomingMessage;
+  readonly call: ClientRequest;
 }
 
 /** Sends signed requests to one bucket. The type parameter determines whether writes are allowed. */
@@ -70,20 +86,76 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
 
   /** Sends a request with retries, and returns the body of its reply. Rejects with RequestError. */
   fetch(request: Request): Promise<Buffer> {
-    return this.retry(async () => this.read(await this.send(request), MAX_DOCUMENT_BYTES));
+    return this.retry(async () => (await this.call(request)).body);
   }
 
-  /** Makes one attempt. Rejects with RequestError. The caller MUST read or destroy the reply. */
-  async send(request: Request): Promise<IncomingMessage> {
-    const reply = await this.#exchange(request, await this.#endpoint.credentials());
-    const status = reply.statusCode ?? 0;
-    if (status < 300) return reply;
-    const { code = `HTTP${status}`, message } = parseXmlError(await this.read(reply, MAX_ERROR_BYTES)) ?? {};
-    throw new RequestError(this.side, status, code, message);
+  /**
+   * Makes one attempt of a request whose reply is a document or empty, and not an object. Rejects with
+   * RequestError.
+   */
+  async call(request: Request): Promise<{ readonly headers: IncomingHttpHeaders; readonly body: Buffer }> {
+    const { reply, call } = await this.#send(request);
+    const isEarly = !call.writableFinished;
+    const { statusCode: status = 0, headers } = reply;
+    const body = await this.#read(reply, MAX_DOCUMENT_BYTES);
+    // CompleteMultipartUpload can fail after its status 200 was sent.
+    const late = request.method === 'POST' ? parseXmlError(body) : undefined;
+    if (late?.code)
+      throw new RequestError(this.side, late.code === 'InternalError' ? 500 : 400, late.code, late.message);
+    if (isEarly || !isFromService({ status, headers, body }) || !hasResult(request, headers, body))
+      throw this.#unexpected(reply);
+    return { headers, body };
+  }
+
+  /**
+   * Returns the document of a subresource, with retries. A store that lacks the subresource may send the
+   * object instead, and the result is then undefined. Rejects with RequestError.
+   */
+  fetchSubresource(request: ReadRequest): Promise<Buffer | undefined> {
+    return this.retry(async () => {
+      const { reply } = await this.#send(request);
+      const { statusCode: status = 0, headers } = reply;
+      const isObject = headers.etag !== undefined && describesObject(headers);
+      if (isObject && Number(headers['content-length']) > MAX_SUBRESOURCE_BYTES) return void reply.destroy();
+      const body = await this.#read(reply, MAX_DOCUMENT_BYTES);
+      if (isFromService({ status, headers, body })) return body;
+      if (isObject) return undefined;
+      throw this.#unexpected(reply);
+    });
+  }
+
+  /**
+   * Makes one attempt to GET or HEAD an object. Rejects with RequestError. The caller MUST read or destroy the
+   * reply.
+   */
+  async open(request: ReadRequest): Promise<IncomingMessage> {
+    const { reply } = await this.#send(request);
+    if (describesObject(reply.headers)) return reply;
+    reply.destroy();
+    throw this.#unexpected(reply);
+  }
+
+  /** Makes one attempt, and returns a successful exchange that has not been checked for evidence yet. */
+  async #send(request: ReadRequest | WriteRequest): Promise<Exchange> {
+    const sent = await this.#exchange(request, await this.#endpoint.credentials());
+    const { reply } = sent;
+    const { statusCode: status = 0, headers } = reply;
+    if (status < 300) return sent;
+    const body = await this.#read(reply, MAX_ERROR_BYTES);
+    const { code, message } = parseXmlError(body) ?? {};
+    if (code || isTransientStatus(status) || (body.length === 0 && hasServiceHeader(headers)))
+      throw new RequestError(this.side, status, code || `HTTP${status}`, message);
+    // A reply to HEAD has no error document, so ask for that with a GET.
+    if (request.method === 'HEAD') (await this.#send({ ...request, method: 'GET' })).reply.destroy();
+    throw this.#unexpected(reply);
+  }
+
+  #unexpected({ statusCode = 0 }: IncomingMessage): RequestError {
+    return new RequestError(this.side, 0, UNEXPECTED_REPLY, `(${describeUnexpected(statusCode)})`);
   }
 
   /** Returns the body of a reply. Rejects with RequestError if it is cut short or longer than `maxBytes`. */
-  read(reply: IncomingMessage, maxBytes: number): Promise<Buffer> {
+  #read(reply: IncomingMessage, maxBytes: number): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       const chunks: Buffer[] = [];
       let size = 0;
@@ -115,7 +187,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
   #exchange(
     request: ReadRequest | WriteRequest,
     { accessKeyId, secretAccessKey, sessionToken }: Awaited<ReturnType<Endpoint['credentials']>>,
-  ): Promise<IncomingMessage> {
+  ): Promise<Exchange> {
     const { method, key, query } = request;
     const body = 'body' in request ? request.body : undefined;
     const { path, headers = {} } = aws4.sign(
@@ -149,7 +221,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
         // End an unfinished request, because a server that refuses it early may never read the rest of the
         // body.
         reply.on('close', () => call.writableFinished || call.destroy());
-        resolve(reply);
+        resolve({ reply, call });
       });
       if (Buffer.isBuffer(body)) call.write(body);
       if (body === undefined || Buffer.isBuffer(body)) return void call.end();
@@ -159,6 +231,17 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
       });
     });
   }
+}
+
+/** Whether a reply has the result of an upload: an ETag for content, or the document of a multipart step. */
+function hasResult(
+  { method, query = {} }: ReadRequest | WriteRequest,
+  { etag }: IncomingHttpHeaders,
+  body: Buffer,
+): boolean {
+  if (method === 'POST') return body.includes('MultipartUploadResult');
+  const isContent = method === 'PUT' && (query.partNumber !== undefined || Object.keys(query).length === 0);
+  return !isContent || etag !== undefined;
 }
 
 const isLength = (name: string): boolean => name.toLowerCase() === 'content-length';

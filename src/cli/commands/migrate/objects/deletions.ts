@@ -89,12 +89,12 @@ async function isDeletedAtSource(job: OpenJob, plan: KeyPlan, { sourceName = '' 
 }
 
 /**
- * Confirms a 404 with a GET request, because a reply to HEAD has no error code. A missing bucket or a proxy
- * also answers with 404, and then this rejects with RequestError.
+ * Confirms a 404 with a GET request, because a reply to HEAD has no error code. A missing bucket also
+ * gives a 404, and then this rejects with RequestError.
  */
 async function isMissing({ origin }: OpenJob, address: Omit<ReadRequest, 'method'>): Promise<boolean> {
   try {
-    (await origin.retry(() => origin.send({ method: 'GET', ...address }))).destroy();
+    (await origin.retry(() => origin.open({ method: 'GET', ...address }))).destroy();
     return false;
   } catch (error) {
     if (isDeleted(error)) return true;

@@ -19,7 +19,6 @@ import {
   addressOf,
   head,
   lockOf,
-  MAX_DETAIL_BYTES,
   meansAbsent,
   tagsOf,
   type VersionAddress,
@@ -28,13 +27,7 @@ import {
 import { type Cause, isDeleted, RequestError, reportCause, throwIfFatal } from './errors.ts';
 import type { KeyPlan } from './plan.ts';
 
-/**
- * The size limit for a chunked response. A store may send a whole listing instead of the requested
- * subresource, such as `?acl`.
- */
-const MAX_CHUNKED_BYTES = 4 * 1024 ** 2;
-
-type Reader = Pick<BucketConnection, 'read' | 'retry' | 'send'>;
+type Reader = Pick<BucketConnection, 'fetchSubresource'>;
 
 /** Compares and updates the tags, locks and ACLs of the copies in one bucket. */
 export class DetailComparison {
@@ -157,17 +150,9 @@ async function readDocument(
   root: string,
 ): Promise<XmlNode | undefined> {
   const request = { method: 'GET', ...(key && { key }), query: { ...query, [subresource]: '' } } as const;
-  const body = await connection
-    .retry(async () => {
-      const reply = await connection.send(request);
-      // Discard a large reply. A store that does not support the subresource sends the object or a listing
-      // instead.
-      const isOther = Number(reply.headers['content-length']) > MAX_DETAIL_BYTES;
-      return isOther ? void reply.destroy() : connection.read(reply, MAX_CHUNKED_BYTES);
-    })
-    .catch((error: unknown) => {
-      if (isDeleted(error) || !meansAbsent(error)) throw error;
-    });
+  const body = await connection.fetchSubresource(request).catch((error: unknown) => {
+    if (isDeleted(error) || !meansAbsent(error)) throw error;
+  });
   try {
     return body ? parseXml(body, root) : undefined;
   } catch {

@@ -13,7 +13,6 @@ import { type ListedVersion, NULL_VERSION } from './page.ts';
 export const LOCK_MODE = 'x-amz-object-lock-mode';
 export const LOCK_UNTIL = 'x-amz-object-lock-retain-until-date';
 export const LEGAL_HOLD = 'x-amz-object-lock-legal-hold';
-export const MAX_DETAIL_BYTES = 64 * 1024;
 
 export interface VersionLock {
   /** The retention, unless it has ended. `until` is in milliseconds since the epoch. */
@@ -36,10 +35,10 @@ export function addressOf(key: string, { id, etag }: ListedVersion, isCurrent: b
 
 /** Returns the headers of a version. Rejects with RequestError. */
 export async function head(
-  connection: Pick<BucketConnection, 'retry' | 'send'>,
+  connection: Pick<BucketConnection, 'retry' | 'open'>,
   address: Omit<ReadRequest, 'method'>,
 ): Promise<IncomingHttpHeaders> {
-  const reply = await connection.retry(() => connection.send({ method: 'HEAD', ...address }));
+  const reply = await connection.retry(() => connection.open({ method: 'HEAD', ...address }));
   return reply.resume().headers;
 }
 
@@ -120,12 +119,8 @@ export class VersionDetails {
   }
 
   async #requirePermission({ key, query }: VersionAddress, subresource: string): Promise<void> {
-    const source = this.#source;
     try {
-      const request = { method: 'GET', key, query: { ...query, [subresource]: '' } } as const;
-      const reply = await source.retry(() => source.send(request));
-      // Ignore the body, which may be the whole object if the store does not support the subresource.
-      await source.read(reply, MAX_DETAIL_BYTES).catch(() => undefined);
+      await this.#source.fetchSubresource({ method: 'GET', key, query: { ...query, [subresource]: '' } });
     } catch (error) {
       if (!meansAbsent(error)) throw error;
     }

@@ -6,7 +6,7 @@ import type { BucketConnection, Headers } from './connection.ts';
 import type { VersionAddress } from './details.ts';
 import { Obstacle } from './errors.ts';
 
-type Source = Pick<BucketConnection, 'send' | 'lost'>;
+type Source = Pick<BucketConnection, 'open' | 'lost'>;
 
 /** A reply whose body is yet to be read. Its owner MUST call `close`. */
 export class Download {
@@ -32,7 +32,7 @@ export class Download {
     size: number,
     headers: Headers,
   ): Promise<Download> {
-    const reply = await source.send({
+    const reply = await source.open({
       method: 'GET',
       ...address,
       headers: { ...address.headers, ...headers },

@@ -13,7 +13,7 @@ export type Side = 'source' | 'destination';
 export class RequestError extends Error {
   override readonly name = 'RequestError';
   readonly side: Side;
-  /** The HTTP status, or 0 if there was no complete reply. */
+  /** The HTTP status, or 0 if there was no complete reply from the store. */
   readonly status: number;
   readonly code: string;
 

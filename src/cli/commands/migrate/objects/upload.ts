@@ -6,27 +6,23 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { BULK_HEADER } from '../../../../base/aws/bulk-work.ts';
 import { type Algorithm, newDigest } from '../../../../server/platform/api/rest-xml/checksums.ts';
 import { parseXml, writeXml, type XmlElement } from '../../../../server/platform/api/rest-xml/xml.ts';
-import { parseXmlError } from '../../../../server/platform/bucket/s3-wire.ts';
 import { retryWhilePaused } from '../../../terminal/backup-pause.ts';
 import type { Headers, OpenJob, WriteRequest } from './connection.ts';
 import type { VersionAddress } from './details.ts';
 import { Download } from './download.ts';
-import { RequestError } from './errors.ts';
 import { checksumOf } from './headers.ts';
 
-const MAX_REPLY_BYTES = 1024 ** 2;
 const MAX_PARTS = 10_000;
 const PARALLEL_PARTS = 4;
 /** Content up to this size is sent in one piece. */
 export const SMALL_BYTES = 256 * 1024;
 
 /** Sends a request once, and returns the headers and body of its reply. */
-export async function write({ destination, onPause }: OpenJob, request: WriteRequest) {
+export function write({ destination, onPause }: OpenJob, request: WriteRequest) {
   // Mark the write as bulk, so that the server can pause it while its backup catches up.
   const isBulk = request.method === 'PUT' && onPause !== undefined;
   const headers = { ...request.headers, ...(isBulk && { [BULK_HEADER]: 'true' }) };
-  const reply = await destination.send({ ...request, headers });
-  return { headers: reply.headers, body: await destination.read(reply, MAX_REPLY_BYTES) };
+  return destination.call({ ...request, headers });
 }
 
 /**
@@ -98,7 +94,8 @@ export async function uploadInParts(job: OpenJob, copy: MultipartCopy): Promise<
     const body = Buffer.from(writeXml('CompleteMultipartUpload', { Part }));
     const whole = checksum && { ...type, [`x-amz-checksum-${algorithm}`]: checksum.value };
     const headers = { ...copy.stated, ...whole, 'content-type': 'application/xml' };
-    return await job.destination.retry(() => complete(job, { method: 'POST', key, query, headers, body }));
+    const complete = () => write(job, { method: 'POST', key, query, headers, body });
+    return (await job.destination.retry(complete)).headers;
   } catch (error) {
     await write(job, { method: 'DELETE', key, query }).catch(() => undefined);
     throw error;
@@ -145,13 +142,4 @@ async function uploadParts(
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
   return parts;
-}
-
-/** Sends CompleteMultipartUpload, and checks the body for an error, which can follow a status of 200. */
-async function complete(job: OpenJob, request: WriteRequest): Promise<IncomingHttpHeaders> {
-  const { headers, body } = await write(job, request);
-  const error = parseXmlError(body);
-  if (error === undefined) return headers;
-  const { code = 'InternalError', message } = error;
-  throw new RequestError('destination', code === 'InternalError' ? 500 : 400, code, message);
 }

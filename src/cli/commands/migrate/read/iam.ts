@@ -91,19 +91,24 @@ export async function readIdentities(iam: IAM, found: Inventory): Promise<void> 
 }
 
 export async function readProviders(iam: IAM, found: Inventory): Promise<void> {
-  const { OpenIDConnectProviderList = [] } = await iam.listOpenIDConnectProviders({});
-  await forEachConcurrently(OpenIDConnectProviderList, ({ Arn: arn = '' }) =>
-    found.attempt(arn, async () => {
-      const provider = await iam.getOpenIDConnectProvider({ OpenIDConnectProviderArn: arn });
-      const { Url = '', ClientIDList: clientIds = [], ThumbprintList: thumbprints = [] } = provider;
-      const value = {
-        url: Url.replace(/^https:\/\//, ''),
-        clientIds,
-        thumbprints,
-        tags: toTags(provider.Tags),
-      };
-      found.add({ kind: 'provider', arn, name: arn, listing: PROVIDERS, value });
-    }),
+  const pages = await allPages(
+    () => iam.listOpenIDConnectProviders({}),
+    () => undefined,
+  );
+  await forEachConcurrently(
+    pages.flatMap((page) => page.OpenIDConnectProviderList ?? []),
+    ({ Arn: arn = '' }) =>
+      found.attempt(arn, async () => {
+        const provider = await iam.getOpenIDConnectProvider({ OpenIDConnectProviderArn: arn });
+        const { Url = '', ClientIDList: clientIds = [], ThumbprintList: thumbprints = [] } = provider;
+        const value = {
+          url: Url.replace(/^https:\/\//, ''),
+          clientIds,
+          thumbprints,
+          tags: toTags(provider.Tags),
+        };
+        found.add({ kind: 'provider', arn, name: arn, listing: PROVIDERS, value });
+      }),
   );
 }
 

@@ -70,8 +70,8 @@ export class Inventory {
 
 const MAX_PAGES = 10_000;
 
-/** Collects the pages of a listing. Rejects if it does not end. */
-export async function allPages<Page>(
+/** Collects the pages of a listing. Rejects if it does not end, or if a reply is no page of it. */
+export async function allPages<Page extends object>(
   read: (marker: string | undefined) => Promise<Page>,
   nextOf: (page: Page) => string | undefined,
 ): Promise<readonly Page[]> {
@@ -79,6 +79,9 @@ export async function allPages<Page>(
   const seen = new Set<string>();
   for (let marker: string | undefined; ; ) {
     const page = await read(marker);
+    // The SDK reads an empty body, or another operation's document, as a result without members.
+    if (Object.entries(page).every(([name, value]) => name === '$metadata' || value === undefined))
+      throw new Error('the reply has no list');
     pages.push(page);
     marker = nextOf(page);
     if (!marker) return pages;

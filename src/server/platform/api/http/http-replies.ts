@@ -71,6 +71,13 @@ export function unknownPath(head: HttpHead): Reply | PlainReply {
   return { status: 405, contentType: JSON_TYPE, body, allow };
 }
 
+/** Refuses a request that belongs to no protocol. */
+export const forbidden = ({ message }: Error): Reply => ({
+  status: 403,
+  contentType: JSON_TYPE,
+  body: JSON.stringify({ message }),
+});
+
 /** Maps Node's error codes to HTTP status lines. */
 const malformed: ReadonlyMap<string | undefined, string> = new Map([
   ['HPE_HEADER_OVERFLOW', '431 Request Header Fields Too Large'],

@@ -1,3 +1,4 @@
+import type { ServiceError } from '../../../../base/errors.ts';
 import type { Log } from '../../../../base/log.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { Pipeline } from '../pipeline.ts';
@@ -19,6 +20,11 @@ export interface ListenerOptions {
   readonly unreadyKind?: () => string | undefined;
   /** Returns a problem that does not stop the server from serving, or undefined. */
   readonly degraded?: () => string | undefined;
+  /**
+   * Returns the error with which to refuse a request, or undefined to serve it. It sees every request before
+   * anything else does, including health checks, pages and preflights.
+   */
+  readonly screen?: ((head: HttpHead) => ServiceError | undefined) | undefined;
   readonly limits?: Partial<ListenerLimits>;
   /** If absent, the listener serves plain HTTP. */
   readonly tls?: ListenerCertificate | undefined;

@@ -41,6 +41,7 @@ import {
   answerConnect,
   answerMalformed,
   answerPage,
+  forbidden,
   healthReply,
   type PlainReply,
   unknownPath,
@@ -203,6 +204,7 @@ export class HttpListener {
    * streamed or it is refused.
    */
   #serveRaw({ head, body }: RawRequest, connection: RawConnection): boolean {
+    if (this.#options.screen?.(head) !== undefined) return false;
     const found = this.#find(head);
     if (found === undefined || found.route instanceof ServiceError || found.route.streamed) return false;
     const { protocol, route } = found;
@@ -232,7 +234,9 @@ export class HttpListener {
     request.once('end', () => clearTimeout(timer));
     for (const [name, value] of this.#options.headers?.() ?? []) response.setHeader(name, value);
     const exchange = { head, requestId: newUuid(), request, response, waits, timer };
-    if (request.httpVersion === '1.1' && head.get('host') === undefined) {
+    const refusal = this.#options.screen?.(head);
+    if (refusal !== undefined) this.#refuseScreened(exchange, refusal);
+    else if (request.httpVersion === '1.1' && head.get('host') === undefined) {
       this.#options.pipeline.refused.add('MalformedHttp');
       this.#answer(exchange, withoutHost);
     } else if (head.path === '/healthz' && (method === 'GET' || method === 'HEAD') && !isSignedForS3(head))
@@ -241,6 +245,17 @@ export class HttpListener {
         healthReply(this.#options.unready(), this.#options.degraded?.(), this.#options.unreadyKind?.()),
       );
     else this.#route(exchange);
+  }
+
+  /** Sends the error in the format of the request's protocol, if it has one, and without CORS headers. */
+  #refuseScreened(exchange: Exchange, error: ServiceError): void {
+    const { pipeline } = this.#options;
+    const protocol = this.#find(exchange.head)?.protocol;
+    if (protocol === undefined) pipeline.refused.add(error.code);
+    this.#answer(
+      exchange,
+      protocol ? pipeline.refuse(protocol, error, exchange.requestId) : forbidden(error),
+    );
   }
 
   #route(exchange: Exchange): void {

@@ -34,7 +34,6 @@ import {
   standardPolicy,
   UnservedRegion,
 } from '../sigv4/verifier.ts';
-import { refuseCrossSiteRequest } from './cross-site.ts';
 
 export interface DevParts {
   readonly rows: Rows;
@@ -44,8 +43,6 @@ export interface DevParts {
   readonly regions?: ReadonlySet<string>;
   /** Creates an account that does not exist yet. */
   readonly ensureAccount: (id: AccountId) => Promise<void>;
-  /** Additional host names of this server. Names reserved for local networks are always allowed. */
-  readonly domains: readonly string[];
 }
 
 /** Matches the access key ids that may be written to the audit log. */
@@ -63,7 +60,6 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
   }
 
   async authenticate(head: HttpHead, service: string, payloadHash: string): Promise<Authenticated> {
-    refuseCrossSiteRequest(head, this.#parts.domains);
     const policy = this.#policies.get(service) ?? standardPolicy;
     const { credential, token, signature } = this.#claimed(head, policy, payloadHash);
     const region = servedRegion(credential, policy, this.#parts.regions);
@@ -77,8 +73,7 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     };
   }
 
-  async authenticateForm(head: HttpHead, form: SignedForm, service: string): Promise<Authenticated> {
-    refuseCrossSiteRequest(head, this.#parts.domains);
+  async authenticateForm(_head: HttpHead, form: SignedForm, service: string): Promise<Authenticated> {
     const { terms, time } = parseSignedForm(form);
     const { credential } = terms;
     const signature: Signature = { type: 'POST', time: time.ms, payloadHash: 'UNSIGNED-PAYLOAD' };
@@ -91,8 +86,7 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     return { caller: await this.#callerOf(credential.accessKeyId, form.token), region, signature };
   }
 
-  async authenticateV2(head: HttpHead, { accessKeyId, token }: SignedV2, region: Region): Promise<Caller> {
-    refuseCrossSiteRequest(head, this.#parts.domains);
+  async authenticateV2(_head: HttpHead, { accessKeyId, token }: SignedV2, region: Region): Promise<Caller> {
     if (this.#parts.regions?.has(region) === false) throw new UnservedRegion(region);
     return this.#callerOf(accessKeyId, token);
   }

@@ -1,0 +1,75 @@
+/**
+ * Decides whether an HTTP response comes from an AWS-compatible service, or from something in front of it.
+ *
+ * A gateway, a load balancer or a proxy answers by itself while the service restarts: with 404, or with 200
+ * and a maintenance page. A client that believes the status would report a write that never happened, or take
+ * intact data for deleted. So a response counts only if it has something that the service adds: its document,
+ * or one of its headers. Clients treat any other response as a temporary failure.
+ *
+ * This protects against faults. It does not protect against a gateway that imitates the service on purpose.
+ */
+
+/** Response headers, with names in lower case. */
+type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
+
+export interface BufferedResponse {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly body: Buffer;
+}
+
+/** The error code that stands for a response without evidence. */
+export const UNEXPECTED_REPLY = 'UnexpectedReply';
+
+/** Describes a response without evidence. */
+export const describeUnexpected = (status: number): string =>
+  `the reply with status ${status} did not come from the service, but perhaps from a gateway in front of it`;
+
+/** Whether a status reports a temporary failure, and so needs no evidence. */
+export const isTransientStatus = (status: number): boolean => [408, 429, 500, 502, 503, 504].includes(status);
+
+/** Whether a response has a header of AWS's protocols, such as `x-amz-request-id` or `x-amzn-RequestId`. */
+export const hasServiceHeader = (headers: Headers): boolean =>
+  headers['x-amz-request-id'] !== undefined ||
+  headers['x-amzn-requestid'] !== undefined ||
+  Object.keys(headers).some((name) => name.startsWith('x-amz-'));
+
+/** Matches the form of S3's ETags. Web servers also send ETags with their pages, but in other forms. */
+const S3_ETAG = /^"?[0-9a-f]{32}(?:-\d{1,5})?"?$/i;
+
+/** Whether the headers of a successful response about an object come from an S3 service. */
+export const describesObject = (headers: Headers): boolean =>
+  hasServiceHeader(headers) || S3_ETAG.test(String(headers.etag));
+
+/** The number of bytes at the start of a body that are searched for evidence. */
+const START_BYTES = 64 * 1024;
+const XML_ROOT = /^(?:<\?xml[^>]{0,100}>\s*)?<(?:\w{1,20}:)?(\w{1,100})/;
+/** The root elements of errors in the protocols of S3, of IAM and STS, and of EC2. */
+const ERROR_ROOTS = ['Error', 'ErrorResponse', 'Response'];
+/** Matches the names of AWS's root elements. They identify a store that sends no request ID. */
+const RESULT_ROOT = /\w(?:Result|Response|Configuration|Controls|Constraint|Policy|LoggingStatus)$/;
+const OBJECT_ROOTS = ['Tagging', 'Retention', 'LegalHold'];
+/** Matches a name in the style of AWS's elements, and none of HTML's. */
+const MIXED_CASE = /^(?!Html$)[A-Z]+[a-z]/;
+
+/**
+ * Whether a response is the service's result (below status 300) or its error (from 300 on). An error document
+ * with status 200 is neither. The body MUST NOT be the content of an object: see `describesObject`.
+ */
+export function isFromService({ status, headers, body }: BufferedResponse): boolean {
+  const isError = status >= 300;
+  const text = body.toString('utf8', 0, START_BYTES).trimStart();
+  const [, root] = XML_ROOT.exec(text) ?? [];
+  if (root !== undefined) {
+    if (ERROR_ROOTS.includes(root)) return isError && text.includes('<Code>');
+    if (isError || !MIXED_CASE.test(root)) return false;
+    return hasServiceHeader(headers) || RESULT_ROOT.test(root) || OBJECT_ROOTS.includes(root);
+  }
+  // A JSON error names its type, and a bucket policy has statements.
+  if (text.startsWith('{'))
+    return text.includes('"__type"')
+      ? isError
+      : hasServiceHeader(headers) || (!isError && text.includes('"Statement"'));
+  // The header `smithy-protocol` marks a body in CBOR.
+  return (body.length === 0 && hasServiceHeader(headers)) || headers['smithy-protocol'] !== undefined;
+}

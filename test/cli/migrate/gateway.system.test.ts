@@ -1,0 +1,104 @@
+/** A gateway in front of either side of a migration answers in place of the server. */
+import assert from 'node:assert/strict';
+import type { IncomingMessage } from 'node:http';
+import { type TestContext, test } from 'node:test';
+import { IAM } from '@aws-sdk/client-iam';
+import { KMS } from '@aws-sdk/client-kms';
+import { S3 } from '@aws-sdk/client-s3';
+import * as kms from '../../../src/base/aws/shapes/kms.ts';
+import { DIRECT } from '../../../src/base/net/outgoing.ts';
+import { SdkHandler } from '../../../src/base/net/sdk-handler.ts';
+import { ApiClient } from '../../../src/cli/client/api-client.ts';
+import {
+  BucketConnection,
+  type ReadRequest,
+  type WriteRequest,
+} from '../../../src/cli/commands/migrate/objects/connection.ts';
+import { allPages } from '../../../src/cli/commands/migrate/read/inventory.ts';
+import { GATEWAY_FAULTS, type GatewayFault, startFaultyProxy } from '../../support/faulty-proxy.ts';
+import { newAccount, servers, signIn } from './two-accounts.ts';
+
+const region = 'us-east-1';
+
+async function startGateway(t: TestContext, { endpoint }: { readonly endpoint: string }) {
+  const gateway = await startFaultyProxy(endpoint);
+  gateway.choose = () => undefined;
+  t.after(() => gateway.stop());
+  return gateway;
+}
+
+test('no client takes the reply of a gateway for a result or for an error of the server', async (t) => {
+  const gateway = await startGateway(t, servers[0]);
+  const credentials = { accessKeyId: 'id', secretAccessKey: 'secret' };
+  const url = new URL(gateway.endpoint);
+  const requestHandler = new SdkHandler(DIRECT, 60_000);
+  const sdk = { endpoint: gateway.endpoint, region, credentials, requestHandler, maxAttempts: 1 };
+  const s3 = new S3({ ...sdk, forcePathStyle: true });
+  const api = new ApiClient({ endpoint: url, region, credentials, ca: undefined });
+  const endpoint = { url, region, ca: undefined, credentials: async () => credentials };
+  const bucket = new BucketConnection<ReadRequest | WriteRequest>('source', endpoint, 'any', t.signal);
+  t.mock.method(bucket, 'retry', (attempt: () => Promise<unknown>) => attempt());
+  const calls: readonly (() => Promise<unknown>)[] = [
+    () => s3.listBuckets(),
+    () => s3.getBucketVersioning({ Bucket: 'any' }),
+    () => s3.deleteBucketPolicy({ Bucket: 'any' }),
+    () => new IAM(sdk).listOpenIDConnectProviders(),
+    () => new KMS(sdk).listKeys(),
+    () => api.call(kms, 'DisableKey', { KeyId: 'any' }),
+    () => api.s3({ method: 'HEAD', bucket: 'any' }),
+    () => bucket.open({ method: 'GET', key: 'a' }),
+    () => bucket.open({ method: 'HEAD', key: 'a' }),
+    () => bucket.fetch({ method: 'GET', query: { 'object-lock': '' } }),
+    () => bucket.fetchSubresource({ method: 'GET', key: 'a', query: { tagging: '' } }),
+    () => bucket.call({ method: 'PUT', key: 'a', body: Buffer.from('a') }),
+    () => bucket.call({ method: 'DELETE', key: 'a' }),
+    () => bucket.call({ method: 'POST', key: 'a', query: { uploadId: '1' } }),
+  ];
+  for (const fault of GATEWAY_FAULTS) {
+    gateway.choose = () => fault;
+    // A write can fail after status 200, and then reports the code of the error document.
+    const expected = fault === 'error-with-200' ? /gateway|InternalError/ : /gateway/;
+    for (const call of calls) await assert.rejects(call(), expected, `${fault}: ${call}`);
+  }
+});
+
+test('a result without members is not an empty listing', async () => {
+  const read = async () => ({ $metadata: {}, Keys: undefined });
+  await assert.rejects(
+    allPages(read, () => undefined),
+    /no list/,
+  );
+});
+
+test('a cutover neither drops resources nor skips objects because of a gateway', async (t) => {
+  const id = '200000000031';
+  const { from, to, migrate, cutOver } = await newAccount(id);
+  const [source, destination] = [await startGateway(t, servers[0]), await startGateway(t, servers[1])];
+  for (const [gateway, side, name] of [
+    [source, from, 'old'],
+    [destination, to, 'new'],
+  ] as const) {
+    const { accessKeyId, secretAccessKey } = await side.s3.config.credentials();
+    signIn(gateway, name, { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey });
+  }
+  const flags = ['--from', 'old', '--profile', 'new', '--endpoint-url', destination.endpoint];
+  const object = { Bucket: 'behind-gateway', Key: 'a' };
+  await from.s3.createBucket({ Bucket: object.Bucket });
+  await from.s3.putObject({ ...object, Body: 'content', Tagging: 'kept=yes' });
+  const firstOf = (fault: GatewayFault, matches: (request: IncomingMessage) => unknown) => {
+    const seen = new Set<string>();
+    return (request: IncomingMessage) =>
+      matches(request) && seen.size < seen.add(`${request.method} ${request.url}`).size ? fault : undefined;
+  };
+  source.choose = firstOf('not-found', ({ url }) => url !== '/');
+  destination.choose = firstOf('page', ({ url }) => url !== '/');
+  await migrate(0, flags);
+  assert.equal(await (await to.s3.getObject(object)).Body?.transformToString(), 'content');
+  assert.deepEqual((await to.s3.getObjectTagging(object)).TagSet, [{ Key: 'kept', Value: 'yes' }]);
+
+  destination.choose = () => undefined;
+  source.choose = ({ url }) => (url?.includes('ListBuckets') ? 'page' : undefined);
+  assert.match((await cutOver(1, flags)).stderr, /did not come from the service/);
+  source.choose = () => undefined;
+  await cutOver(0, flags);
+});
