@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -36,6 +36,42 @@ test('commands find the settings, port and CA of a starting server without optio
   assert.match(await run(0, 'key', 'list'), /There is no key/);
   writeFileSync(join(cwd, 'lockholm.yaml'), `${SETTINGS}key-quota: 7\n`);
   assert.equal(await run(0, 'admin', 'reload'), 'In force now: key-quota.\n');
+});
+
+test('a data folder that nobody has named does not override the default profile', async () => {
+  const [home, clone] = [join(cwd, 'home'), join(cwd, 'clone')];
+  for (const folder of [join(home, '.aws'), join(clone, 'data')]) mkdirSync(folder, { recursive: true });
+  const [config = '', credentials = ''] = ['config', 'credentials'].map((name) => readFileSync(join(cwd, 'here', name), 'utf8'));
+  const key = '[default]\naws_access_key_id = stranger\naws_secret_access_key = stranger\n';
+  const elsewhere = '[default]\nregion = us-east-1\nendpoint_url = http://127.0.0.1:1\n';
+  const write = (folder: string, files: Readonly<Record<string, string>>) => {
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text, { mode: 0o600 });
+  };
+  const runIn = async (folder: string, expected: number, line: string, env = {}) => {
+    const { code, stderr } = await lockholm(line.split(' '), { cwd: folder, env: { HOME: home, ...env } });
+    assert.equal(code, expected, `${line}: ${stderr}`);
+    return stderr;
+  };
+  write(join(home, '.aws'), { config, credentials });
+  write(join(clone, 'data'), { config: elsewhere, credentials: key });
+  for (const line of ['key list', 'custody report', 'audit tail', 'machine list'])
+    assert.match(await runIn(clone, 2, line), /--profile default .*\n.*--data data /);
+  await runIn(clone, 2, 'custody report', { AWS_PROFILE: 'default' });
+  await runIn(clone, 0, 'key list --profile default');
+  assert.match(await runIn(clone, 1, 'key list --data data'), /127\.0\.0\.1:1 failed/);
+
+  // The credentials file can hide the address, and on the same server it can name another account.
+  write(join(clone, 'data'), { config, credentials: `${key}endpoint_url = http://127.0.0.1:1\n` });
+  await runIn(clone, 2, 'key list');
+  write(join(clone, 'data'), { credentials: key });
+  await runIn(clone, 0, 'key list');
+
+  // ./lockholm.yaml does not name a folder either. A default profile for AWS is no conflict.
+  write(join(home, '.aws'), { config: elsewhere, credentials: key });
+  await runIn(cwd, 2, 'key list');
+  await runIn(cwd, 0, 'key list --config lockholm.yaml');
+  write(join(home, '.aws'), { config: '[default]\nregion = eu-west-1\n' });
+  await runIn(cwd, 0, 'key list');
 });
 
 test('reload fails for a file that the server does not read', async () => {

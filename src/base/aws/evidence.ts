@@ -44,13 +44,15 @@ export const describesObject = (headers: Headers): boolean =>
 /** The number of bytes at the start of a body that are searched for evidence. */
 const START_BYTES = 64 * 1024;
 const XML_ROOT = /^(?:<\?xml[^>]{0,100}>\s*)?<(?:\w{1,20}:)?(\w{1,100})/;
-/** The root elements of errors in the protocols of S3, of IAM and STS, and of EC2. */
-const ERROR_ROOTS = ['Error', 'ErrorResponse', 'Response'];
 /** Matches the names of AWS's root elements. They identify a store that sends no request ID. */
 const RESULT_ROOT = /\w(?:Result|Response|Configuration|Controls|Constraint|Policy|LoggingStatus)$/;
 const OBJECT_ROOTS = ['Tagging', 'Retention', 'LegalHold'];
 /** Matches a name in the style of AWS's elements, and none of HTML's. */
 const MIXED_CASE = /^(?!Html$)[A-Z]+[a-z]/;
+
+/** Whether a document has the form of an error of S3, of IAM and STS, or of EC2. */
+const isErrorDocument = (root: string, text: string): boolean =>
+  root === 'Error' || root === 'ErrorResponse' || (root === 'Response' && text.includes('<Error>'));
 
 /**
  * Whether a response is the service's result (below status 300) or its error (from 300 on). An error document
@@ -61,7 +63,7 @@ export function isFromService({ status, headers, body }: BufferedResponse): bool
   const text = body.toString('utf8', 0, START_BYTES).trimStart();
   const [, root] = XML_ROOT.exec(text) ?? [];
   if (root !== undefined) {
-    if (ERROR_ROOTS.includes(root)) return isError && text.includes('<Code>');
+    if (isErrorDocument(root, text)) return isError && text.includes('<Code>');
     if (isError || !MIXED_CASE.test(root)) return false;
     return hasServiceHeader(headers) || RESULT_ROOT.test(root) || OBJECT_ROOTS.includes(root);
   }

@@ -34,15 +34,21 @@ const NOT_FOR_TENANTS =
  */
 export type FindData = (flags: Flags) => string;
 
-/** The kind of flag or variable that has named the running command's data folder. */
-let namedBy: 'data' | 'config' | 'nothing' = 'data';
+const unnamedFolders = new Set<string>();
 
 /**
- * Whether the running command has found its data folder through the current directory: as `./data`, or in
+ * Whether a command has found its data folder through the current directory: as `./data`, or in
  * `./lockholm.yaml`. Anyone who can write that directory controls such a folder.
  */
-export const isUnnamedFolder = (data: string): boolean =>
-  namedBy === 'nothing' || (namedBy === 'config' && data === resolve('data'));
+export const isUnnamedFolder = (data: string): boolean => unnamedFolders.has(data);
+
+/** Records for `isUnnamedFolder` that these flags and the environment have led to the folder `data`. */
+export function recordDataFolder(data: string, flags: Flags): void {
+  const { LOCKHOLM_DATA, LOCKHOLM_CONFIG } = process.env;
+  const isInNamedFile = Boolean(flags.config ?? LOCKHOLM_CONFIG) && data !== resolve('data');
+  if (flags.data !== undefined || LOCKHOLM_DATA || isInNamedFile) unnamedFolders.delete(data);
+  else unnamedFolders.add(data);
+}
 
 /**
  * Resolves `--data` of every command to an absolute path, as the server does: from the flag, the environment
@@ -54,14 +60,12 @@ export function resolveDataFolders(program: Command, find: FindData): void {
     if (command.name() === 'init' && command.parent === program) return;
     useInstalledSettings(command, find);
     if (!hasOption(command, 'data')) return;
-    const flags = givenFlags(command);
-    const isNamed = flags.data !== undefined || Boolean(process.env.LOCKHOLM_DATA);
-    const hasConfig = Boolean(flags.config ?? process.env.LOCKHOLM_CONFIG);
-    namedBy = isNamed ? 'data' : hasConfig ? 'config' : 'nothing';
     // `custody declare` creates the configuration file if it is missing, and so finds the data folder itself.
     if (command.name() === 'declare') return;
+    const flags = givenFlags(command);
     const data = find(flags);
-    if (!isNamed && data === resolve('data') && mayBePlanted(data))
+    recordDataFolder(data, flags);
+    if (isUnnamedFolder(data) && data === resolve('data') && mayBePlanted(data))
       throw new Failure(
         `${data} belongs to another user, in a folder that everyone can write. If you trust it, name it with --data.`,
         EXIT_USAGE,

@@ -27,7 +27,7 @@ import {
   isSameFile,
 } from '../../installation/settings-file.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
-import { addServerOptions } from '../../program/program.ts';
+import { addServerOptions, recordDataFolder } from '../../program/program.ts';
 import {
   type Answers,
   answered,
@@ -147,6 +147,7 @@ export async function declare(
   const { LOCKHOLM_CONFIG: _, ...others } = env;
   const flags = { config: file?.isNew ? undefined : named, data: options.data };
   const { data } = asUsageError(() => loadSettings({ flags, env: others, cwd: process.cwd() }));
+  recordDataFolder(data, { config, data: options.data });
   const machine = options.machine ?? options.host;
   // With `--config`, act as the operator even without a data folder, because the server may not have started
   // yet.

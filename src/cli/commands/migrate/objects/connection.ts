@@ -12,7 +12,6 @@ import aws4 from 'aws4';
 import {
   describesObject,
   describeUnexpected,
-  hasServiceHeader,
   isFromService,
   isTransientStatus,
   UNEXPECTED_REPLY,
@@ -143,7 +142,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
     if (status < 300) return sent;
     const body = await this.#read(reply, MAX_ERROR_BYTES);
     const { code, message } = parseXmlError(body) ?? {};
-    if (code || isTransientStatus(status) || (body.length === 0 && hasServiceHeader(headers)))
+    if (isTransientStatus(status) || isFromService({ status, headers, body }))
       throw new RequestError(this.side, status, code || `HTTP${status}`, message);
     // A reply to HEAD has no error document, so ask for that with a GET.
     if (request.method === 'HEAD') (await this.#send({ ...request, method: 'GET' })).reply.destroy();
