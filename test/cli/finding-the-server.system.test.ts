@@ -41,11 +41,14 @@ test('commands find the settings, port and CA of a starting server without optio
 test('a data folder that nobody has named does not override the default profile', async () => {
   const [home, clone] = [join(cwd, 'home'), join(cwd, 'clone')];
   for (const folder of [join(home, '.aws'), join(clone, 'data')]) mkdirSync(folder, { recursive: true });
-  const [config = '', credentials = ''] = ['config', 'credentials'].map((name) => readFileSync(join(cwd, 'here', name), 'utf8'));
+  const [config = '', credentials = ''] = ['config', 'credentials'].map((name) =>
+    readFileSync(join(cwd, 'here', name), 'utf8'),
+  );
   const key = '[default]\naws_access_key_id = stranger\naws_secret_access_key = stranger\n';
   const elsewhere = '[default]\nregion = us-east-1\nendpoint_url = http://127.0.0.1:1\n';
   const write = (folder: string, files: Readonly<Record<string, string>>) => {
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text, { mode: 0o600 });
+    for (const [name, text] of Object.entries(files))
+      writeFileSync(join(folder, name), text, { mode: 0o600 });
   };
   const runIn = async (folder: string, expected: number, line: string, env = {}) => {
     const { code, stderr } = await lockholm(line.split(' '), { cwd: folder, env: { HOME: home, ...env } });

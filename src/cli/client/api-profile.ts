@@ -209,11 +209,12 @@ export async function findProfiles(options: ProfileOptions, env: Environment): P
 }
 
 /**
- * Whether a command may use a profile of the data folder. If the user has not named the folder, and the user's
- * default profile names a server, the folder is used only for another server that the user has named.
+ * Whether a command may use a profile of the data folder. If the user has not named the folder, and the
+ * user's default profile names a server, that profile wins, unless the user has named the folder's endpoint.
  * @param own The user's own profiles.
  * @param named The endpoint that the user has chosen for this command, if any.
- * @throws Failure if the folder and the default profile name different servers, and the user has chosen neither.
+ * @throws Failure if the folder and the default profile name different servers, and the user has chosen
+ *   neither.
  */
 function mayUseFolder(
   data: string,

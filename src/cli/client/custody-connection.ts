@@ -55,8 +55,8 @@ export function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolea
 }
 
 /**
- * Like `isTenant`, for the point at which a command chooses its server. Rejects with a Failure if a data folder
- * that the user has not named would replace the server of the user's profile.
+ * Like `isTenant`, for the point at which a command chooses its server. Rejects with a Failure if a data
+ * folder that the user has not named would replace the server of the user's profile.
  */
 export async function actsAsTenant(options: ProfileOptions): Promise<boolean> {
   if (isTenant(options)) return true;

@@ -147,7 +147,11 @@ test('a public page cannot use an element that sends no Origin, nor any other pa
   assert.equal(await statusOf(signed, {}), 200);
   for (const path of [signed, '/healthz', '/_localstack/health', '/'])
     for (const headers of [{ 'sec-fetch-site': 'cross-site' }, { host: 'rebound.example.com' }])
-      assert.equal(await statusOf(path, headers), path.startsWith('/_') ? 400 : 403, `${path} ${JSON.stringify(headers)}`);
+      assert.equal(
+        await statusOf(path, headers),
+        path.startsWith('/_') ? 400 : 403,
+        `${path} ${JSON.stringify(headers)}`,
+      );
   const preflight = { origin: 'https://example.com', 'access-control-request-method': 'GET' };
   const rule = '<CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule>';
   const cors = `<CORSConfiguration>${rule}</CORSConfiguration>`;

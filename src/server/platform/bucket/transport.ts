@@ -14,14 +14,8 @@
 import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
-import {
-  describesObject,
-  describeUnexpected,
-  hasServiceHeader,
-  isTransientStatus,
-} from '../../../base/aws/evidence.ts';
+import { describesObject, hasServiceHeader, isTransientStatus } from '../../../base/aws/evidence.ts';
 import { authoritiesFile, TrustMaterial } from '../../../base/files/trust/material.ts';
-import { asConnectionError } from '../../../base/net/connection-error.ts';
 import { createAgent, startRequest } from '../../../base/net/outgoing.ts';
 import { Backoff } from '../../../base/processes/backoff.ts';
 import { release } from '../../../base/release-buffer.ts';
@@ -29,6 +23,7 @@ import { printable } from '../../../base/text/printable.ts';
 import { parseLongXml, type XmlNode } from '../api/rest-xml/xml.ts';
 import type { AwsCredentials } from './aws-files.ts';
 import { BucketError } from './errors.ts';
+import { adviceFor, reasonOf, stalled, unexpected } from './failures.ts';
 import { Payload } from './payload.ts';
 import { type BucketProfile, loadProfile } from './profile.ts';
 import { parseXmlError, type S3Query, s3Path } from './s3-wire.ts';
@@ -182,8 +177,8 @@ export class Transport {
   }
 
   /**
-   * Deletes an object or a multipart upload, if it exists. The evidence is a header of the store. If the reply
-   * has none, a GET must confirm the deletion.
+   * Deletes an object or a multipart upload, if it exists. The evidence is a header of the store. If the
+   * reply has none, a GET must confirm the deletion.
    */
   delete(target: Pick<BucketRequest, 'key' | 'query'>): Promise<void> {
     const request = { ...target, method: 'DELETE', accept: ['NoSuchKey', 'NoSuchUpload'] } as const;
@@ -462,29 +457,3 @@ const etagOf = ({ headers }: IncomingMessage): string | undefined =>
   headers.etag && headers.etag.length <= MAX_ETAG_LENGTH && describesObject(headers)
     ? headers.etag
     : undefined;
-
-/** Returns the error for a reply without evidence. It is no BucketError, so the request is retried. */
-const unexpected = ({ statusCode = 0 }: IncomingMessage): Error =>
-  new Error(`${describeUnexpected(statusCode)}. ${adviceFor(statusCode, '')}`.trim());
-
-const stalled = (): Error => new Error('the store stalled');
-
-/** Describes a failed attempt. */
-function reasonOf(error: unknown): string {
-  const { code, message } = asConnectionError(error);
-  return code === 'EUNTRUSTED'
-    ? 'its certificate is not from a trusted authority; add its CA to the system trust store, or name it with --objects-ca or --backup-ca'
-    : printable(message);
-}
-
-function adviceFor(status: number, code: string): string {
-  if (status === 400 && code === '')
-    return 'Check that the endpoint is an S3 store, and whether it needs https://.';
-  if (status === 407) return 'Check the user name and password in the URL of the proxy.';
-  if (code === 'NoSuchBucket') return 'Create the bucket first.';
-  if (code === 'RequestTimeTooSkewed') return 'Check the clocks of both machines.';
-  if (status === 401 || status === 403) return 'Check the credentials and their permissions.';
-  return (status >= 300 && status < 400) || code === 'AuthorizationHeaderMalformed'
-    ? 'Check the endpoint and the Region, which you can set as `region` in the credentials file.'
-    : '';
-}

@@ -124,8 +124,8 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
   }
 
   /**
-   * Makes one attempt to GET or HEAD an object. Rejects with RequestError. The caller MUST read or destroy the
-   * reply.
+   * Makes one attempt to GET or HEAD an object. Rejects with RequestError. The caller MUST read or destroy
+   * the reply.
    */
   async open(request: ReadRequest): Promise<IncomingMessage> {
     const { reply } = await this.#send(request);
