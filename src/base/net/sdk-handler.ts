@@ -13,7 +13,7 @@ const CONNECTION_MS = 10_000;
 const POOL = { keepAlive: true, maxSockets: 50 };
 
 /** A response that did not come from the service. */
-export class UnexpectedReply extends Error {
+class UnexpectedReply extends Error {
   override readonly name = UNEXPECTED_REPLY;
   /** Makes the SDK retry the request. */
   readonly $retryable = {};

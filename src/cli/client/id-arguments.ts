@@ -3,7 +3,7 @@
  * validates ids too, but its error messages only show a regular expression.
  */
 
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, type CommandUnknownOpts, InvalidArgumentError } from 'commander';
 import { parseAccountId } from '../../base/ids.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import type { Target } from './command-line.ts';
@@ -39,7 +39,11 @@ export function resolveAccountNames(program: Command, loadClient: LoadClient): v
  * Returns the id of the account with this name or id. An id takes precedence over another account's name.
  * Rejects with a Failure unless exactly one account matches.
  */
-async function findAccountId(given: string, command: Command, loadClient: LoadClient): Promise<string> {
+async function findAccountId(
+  given: string,
+  command: CommandUnknownOpts,
+  loadClient: LoadClient,
+): Promise<string> {
   if (parseAccountId(given) !== undefined) return given;
   const { callOperatorIfRunning } = await loadClient();
   const { data, profile, endpointUrl } = command.opts() as Target;

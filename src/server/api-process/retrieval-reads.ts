@@ -8,7 +8,7 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
-import { newUuid } from '../../base/crypto/random-uuid.ts';
+import { randomUUID } from '../../base/crypto/random.ts';
 import { ServiceError } from '../../base/errors.ts';
 import { assertDefined, HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import { HttpHead } from '../../base/net/http-head.ts';
@@ -93,7 +93,7 @@ function answerOfError(error: unknown): S3Answer {
 
 async function send({ status = 200, headers = [], xml, json, stream }: S3Answer, response: ServerResponse) {
   // The client requires a header of S3 as evidence that the reply comes from the store.
-  const requestId = ['x-amz-request-id', newUuid()];
+  const requestId = ['x-amz-request-id', randomUUID()];
   if (stream === undefined)
     return void response.writeHead(status, requestId).end(xml ? writeXml(...xml) : json);
   try {
