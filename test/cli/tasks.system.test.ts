@@ -56,6 +56,7 @@ const proxy = createServer((call, response) => {
   call.pipe(
     request(server.endpoint, { method, headers, agent: false }, async (reply) => {
       const body = await text(reply);
+      response.setHeader('x-amzn-requestid', '1');
       response.writeHead(reply.statusCode ?? 500).end(fault.forge?.(body) ?? body);
     }),
   );
