@@ -25,7 +25,7 @@ import { newCall } from '../../../support/calls.ts';
 import { ACCOUNT } from '../../../support/kms.ts';
 import { clock, keyArn, kms, rows, shared } from '../../services/s3/in-process.ts';
 import { pattern } from '../../services/s3/object-file.ts';
-import { HoldingStore } from './holding-store.ts';
+import { errorDocument, HoldingStore } from './holding-store.ts';
 
 const store = new HoldingStore();
 const settings = await store.start();
@@ -127,7 +127,7 @@ test('clients that stall in the middle of a body hold none of the budget', async
 test('uploads that the store refuses return their memory to the budget', async () => {
   store.hold();
   const refused = [1, 2, 3].map(() => assert.rejects(upload('a', MIB), { code: 'refused' }));
-  for (const { reply } of await store.received(3)) reply.writeHead(403).end();
+  for (const { reply } of await store.received(3)) reply.writeHead(403).end(errorDocument('AccessDenied'));
   await Promise.all(refused);
   await inOneRoundTrip(3, () => Promise.all([1, 2, 3].map(() => upload('a', PART_BYTES))));
 });
@@ -179,7 +179,7 @@ test('a read across two parts takes one round trip, once the list of parts is kn
   // Only the request for the last chunk of the first part fails. The data of the second part stalls.
   for (const { size, reply, answer } of await store.received(5))
     if (size > MIB) answer(1000);
-    else if (size > 2000) reply.writeHead(403).end();
+    else if (size > 2000) reply.writeHead(403).end(errorDocument('AccessDenied'));
     else answer();
   await failing;
   await store.idle();
@@ -232,12 +232,12 @@ test('data that arrives first is not released if the manifest is forged', async 
 
 test('if one request of a read fails, the others are cancelled', async () => {
   const first = await startRead();
-  first.manifest.reply.writeHead(404).end();
+  first.manifest.reply.writeHead(404).end(errorDocument('NoSuchKey'));
   await assert.rejects(first.answer, MissingObject);
   await store.idle();
 
   const second = await startRead();
-  second.header.reply.writeHead(403).end();
+  second.header.reply.writeHead(403).end(errorDocument('AccessDenied'));
   second.manifest.answer();
   await assert.rejects(second.answer, { code: 'refused' });
   await store.idle();
@@ -245,7 +245,7 @@ test('if one request of a read fails, the others are cancelled', async () => {
 
 test('a failed request for data fails the download, and one that was cut is repeated', async () => {
   const refused = await startRead();
-  refused.data.reply.writeHead(403).end();
+  refused.data.reply.writeHead(403).end(errorDocument('AccessDenied'));
   store.release();
   const { stream = assert.fail() } = await refused.answer;
   await assert.rejects(Array.fromAsync<unknown>(stream.chunks), { code: 'refused' });

@@ -8,6 +8,8 @@ import type { BucketSettings } from '../../../../src/server/platform/bucket/sett
 
 Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' });
 
+export const errorDocument = (code: string): string => `<Error><Code>${code}</Code></Error>`;
+
 export interface HeldRequest {
   /** The first byte that a GET asks for. */
   readonly start: number;
@@ -84,7 +86,7 @@ export class HoldingStore {
       if (method === 'PUT') this.objects.set(url, body);
       const object = this.objects.get(url);
       reply.setHeader('x-amz-request-id', '1');
-      if (object === undefined) return void reply.writeHead(404).end('<Error><Code>NoSuchKey</Code></Error>');
+      if (object === undefined) return void reply.writeHead(404).end(errorDocument('NoSuchKey'));
       if (method === 'PUT') return void reply.writeHead(200, { ETag: 'a' }).end();
       const bytes = object.subarray(start, last + 1);
       const range = `bytes ${start}-${start + bytes.length - 1}/${object.length}`;
