@@ -3,7 +3,7 @@
  * validates ids too, but its error messages only show a regular expression.
  */
 
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, type CommandUnknownOpts, InvalidArgumentError } from 'commander';
 import { parseAccountId } from '../../base/ids.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import type { Target } from './command-line.ts';
@@ -22,16 +22,16 @@ type LoadClient = () => Promise<typeof operatorClient>;
  */
 export function resolveAccountNames(program: Command, loadClient: LoadClient): void {
   program.hook('preAction', async (_, command) => {
-    const { account, ...target } = command.opts() as Target & { readonly account?: string };
+    const { account } = command.opts() as { readonly account?: string };
     if (typeof account === 'string') {
       // Keep the option's source, because `givenFlags` only returns options whose source is the command line.
       const source = command.getOptionValueSource('account');
-      command.setOptionValueWithSource('account', await findAccountId(account, target, loadClient), source);
+      command.setOptionValueWithSource('account', await findAccountId(account, command, loadClient), source);
     }
     const index = command.registeredArguments.findIndex((each) => each.name() === 'account');
     const given: unknown = command.processedArgs[index];
     if (typeof given === 'string')
-      command.processedArgs[index] = await findAccountId(given, target, loadClient);
+      command.processedArgs[index] = await findAccountId(given, command, loadClient);
   });
 }
 
@@ -41,13 +41,17 @@ export function resolveAccountNames(program: Command, loadClient: LoadClient): v
  */
 async function findAccountId(
   given: string,
-  { data, profile, endpointUrl }: Target,
+  command: CommandUnknownOpts,
   loadClient: LoadClient,
 ): Promise<string> {
   if (parseAccountId(given) !== undefined) return given;
   const { callOperatorIfRunning } = await loadClient();
-  const listed =
-    data && !profile && !endpointUrl ? await callOperatorIfRunning(data, 'ListAccounts', {}) : undefined;
+  const { data, profile, endpointUrl } = command.opts() as Target;
+  const usesSocket = data && !profile && !endpointUrl;
+  // A command that calls the public APIs must not take an account's id from another server.
+  if (usesSocket && command.options.some(({ long }) => long === '--profile'))
+    await (await import('./api-profile.ts')).requireChosenFolder(data);
+  const listed = usesSocket ? await callOperatorIfRunning(data, 'ListAccounts', {}) : undefined;
   if (listed === undefined)
     throw new Failure(
       `Give the twelve digits of ${given}. Only the operator of a running server can use names.`,

@@ -34,6 +34,22 @@ const NOT_FOR_TENANTS =
  */
 export type FindData = (flags: Flags) => string;
 
+const unnamedFolders = new Set<string>();
+
+/**
+ * Whether a command has found its data folder through the current directory: as `./data`, or in
+ * `./lockholm.yaml`. Anyone who can write that directory controls such a folder.
+ */
+export const isUnnamedFolder = (data: string): boolean => unnamedFolders.has(data);
+
+/** Records for `isUnnamedFolder` that these flags and the environment have led to the folder `data`. */
+export function recordDataFolder(data: string, flags: Flags): void {
+  const { LOCKHOLM_DATA, LOCKHOLM_CONFIG } = process.env;
+  const isInNamedFile = Boolean(flags.config ?? LOCKHOLM_CONFIG) && data !== resolve('data');
+  if (flags.data !== undefined || LOCKHOLM_DATA || isInNamedFile) unnamedFolders.delete(data);
+  else unnamedFolders.add(data);
+}
+
 /**
  * Resolves `--data` of every command to an absolute path, as the server does: from the flag, the environment
  * or the configuration file.
@@ -48,8 +64,8 @@ export function resolveDataFolders(program: Command, find: FindData): void {
     if (command.name() === 'declare') return;
     const flags = givenFlags(command);
     const data = find(flags);
-    const isDefault = flags.data === undefined && !process.env.LOCKHOLM_DATA && data === resolve('data');
-    if (isDefault && mayBePlanted(data))
+    recordDataFolder(data, flags);
+    if (isUnnamedFolder(data) && data === resolve('data') && mayBePlanted(data))
       throw new Failure(
         `${data} belongs to another user, in a folder that everyone can write. If you trust it, name it with --data.`,
         EXIT_USAGE,

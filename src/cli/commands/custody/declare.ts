@@ -17,7 +17,7 @@ import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { loadSettings } from '../../../server/settings/settings.ts';
 import { writtenRows } from '../../../server/settings/table.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
-import { isTenant } from '../../client/custody-connection.ts';
+import { actsAsTenant } from '../../client/custody-connection.ts';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import {
@@ -27,7 +27,7 @@ import {
   isSameFile,
 } from '../../installation/settings-file.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
-import { addServerOptions } from '../../program/program.ts';
+import { addServerOptions, recordDataFolder } from '../../program/program.ts';
 import {
   type Answers,
   answered,
@@ -147,11 +147,12 @@ export async function declare(
   const { LOCKHOLM_CONFIG: _, ...others } = env;
   const flags = { config: file?.isNew ? undefined : named, data: options.data };
   const { data } = asUsageError(() => loadSettings({ flags, env: others, cwd: process.cwd() }));
+  recordDataFolder(data, { config, data: options.data });
   const machine = options.machine ?? options.host;
   // With `--config`, act as the operator even without a data folder, because the server may not have started
   // yet.
   const isForNewServer = config !== undefined && !options.profile && !options.endpointUrl;
-  if (!isForNewServer && isTenant({ ...options, data }))
+  if (!isForNewServer && (await actsAsTenant({ ...options, data })))
     return declareAsTenant({ ...options, data, machine }, on);
   if (env.LOCKHOLM_FACTS !== undefined)
     throw new Failure(
