@@ -94,9 +94,15 @@ export async function requireIncompleteListingsOnRequest(site: Site): Promise<vo
   const credentials = credentialsIn(await iam('CreateAccessKey'));
   const { text } = await s3('GET', '/files', { credentials });
   const [, advice = ''] = /lockholm (admin [\w -]+)/.exec(text) ?? assert.fail(text);
-  const { code, stdout, stderr } = await lockholm([...advice.split(' '), '--data', site.path('data')]);
+  const args = [
+    ...advice.replace('ACCESS_KEY_ID', credentials.accessKeyId).split(' '),
+    '--data',
+    site.path('data'),
+  ];
+  assert.match((await lockholm(args)).stderr, /may be incomplete.*Nothing was changed/s);
+  assert.equal((await s3('GET', '/files', { credentials })).status, 503);
+  const { code, stderr } = await lockholm([...args, '--yes']);
   assert.equal(code, 0, stderr);
-  assert.match(stdout, /incomplete/);
 
   const { found, hidden } = await readAll(site);
   const listing = succeeded(await s3('GET', '/files?list-type=2', { credentials }));

@@ -30,16 +30,16 @@ export const reportsAbsence = (error: unknown): boolean =>
 export class DatabaseCorruption {
   /** Returns whether a check or a query has found the database to be corrupt. */
   readonly isKnown: () => boolean;
-  /** The access keys that get incomplete answers. They are not stored, so a restart ends the exception. */
-  readonly #accepting = new Set<string>();
+  /** The access key that gets incomplete answers. It is not stored, so a restart ends the exception. */
+  #exemptKey: string | undefined;
 
   constructor(isKnown: () => boolean) {
     this.isKnown = isKnown;
   }
 
-  /** Lets the read-only requests of one access key treat hidden rows as absent. */
+  /** Lets the read-only requests of one access key treat hidden rows as absent, and of no other. */
   allowIncompleteListings(accessKeyId: string): void {
-    this.#accepting.add(accessKeyId);
+    this.#exemptKey = accessKeyId;
   }
 
   /** Throws ServiceUnavailable if the database is corrupt. Call it before a change that relies on absence. */
@@ -51,17 +51,17 @@ export class DatabaseCorruption {
    * Like `checkWrite`, for an operation that may be read-only, and may then have the operator's exception.
    */
   check({ readOnly }: { readonly readOnly: boolean }, { accessKeyId }: Caller): void {
-    if (!this.isKnown()) {
-      // The exception was made for a corruption that has ended, and must not apply to a later one.
-      if (this.#accepting.size > 0) this.#accepting.clear();
-    } else if (!readOnly || accessKeyId === undefined) this.checkWrite();
-    else if (!this.#accepting.has(accessKeyId))
-      throw unavailable(
-        'The operator must restore it, or can allow incomplete results for copying out what is readable: ' +
-          `lockholm admin storage allow-incomplete-listings ${accessKeyId}`,
-      );
+    // An exception must not outlast its corruption, and apply to a later one.
+    if (!this.isKnown()) this.#exemptKey = undefined;
+    else if (!readOnly) this.checkWrite();
+    else if (accessKeyId === undefined || accessKeyId !== this.#exemptKey) throw unavailable(RESCUE_ADVICE);
   }
 }
+
+/** The advice does not suggest the caller's own key, because the caller may be a client that mirrors. */
+const RESCUE_ADVICE =
+  'The operator must restore it. Without a backup, the operator can copy out what is readable with a separate access key: ' +
+  'lockholm admin storage allow-incomplete-listings ACCESS_KEY_ID';
 
 const unavailable = (advice: string): RestXmlError =>
   new RestXmlError(
