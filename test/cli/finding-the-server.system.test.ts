@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -38,25 +39,33 @@ test('commands find the settings, port and CA of a starting server without optio
   assert.equal(await run(0, 'admin', 'reload'), 'In force now: key-quota.\n');
 });
 
-test('a data folder that nobody has named does not override the default profile', async () => {
-  const [home, clone] = [join(cwd, 'home'), join(cwd, 'clone')];
-  for (const folder of [join(home, '.aws'), join(clone, 'data')]) mkdirSync(folder, { recursive: true });
+const STRANGER = '[default]\naws_access_key_id = stranger\naws_secret_access_key = stranger\n';
+const ELSEWHERE = '[default]\nregion = us-east-1\nendpoint_url = http://127.0.0.1:1\n';
+
+function write(folder: string, files: Readonly<Record<string, string>>): void {
+  mkdirSync(folder, { recursive: true });
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text, { mode: 0o600 });
+}
+
+/** Returns a new user's folders, and the AWS files of the running server. */
+function newUser() {
+  const home = mkdtempSync(join(cwd, 'home-'));
+  const clone = join(home, 'clone');
   const [config = '', credentials = ''] = ['config', 'credentials'].map((name) =>
     readFileSync(join(cwd, 'here', name), 'utf8'),
   );
-  const key = '[default]\naws_access_key_id = stranger\naws_secret_access_key = stranger\n';
-  const elsewhere = '[default]\nregion = us-east-1\nendpoint_url = http://127.0.0.1:1\n';
-  const write = (folder: string, files: Readonly<Record<string, string>>) => {
-    for (const [name, text] of Object.entries(files))
-      writeFileSync(join(folder, name), text, { mode: 0o600 });
-  };
   const runIn = async (folder: string, expected: number, line: string, env = {}) => {
-    const { code, stderr } = await lockholm(line.split(' '), { cwd: folder, env: { HOME: home, ...env } });
-    assert.equal(code, expected, `${line}: ${stderr}`);
-    return stderr;
+    const outcome = await lockholm(line.split(' '), { cwd: folder, env: { HOME: home, ...env } });
+    assert.equal(outcome.code, expected, `${line}: ${outcome.stderr}`);
+    return outcome.stdout + outcome.stderr;
   };
-  write(join(home, '.aws'), { config, credentials });
-  write(join(clone, 'data'), { config: elsewhere, credentials: key });
+  return { home, aws: join(home, '.aws'), clone, data: join(clone, 'data'), config, credentials, runIn };
+}
+
+test('a data folder that nobody has named does not override the default profile', async () => {
+  const { aws, clone, data, config, credentials, runIn } = newUser();
+  write(aws, { config, credentials });
+  write(data, { config: ELSEWHERE, credentials: STRANGER });
   for (const line of ['key list', 'custody report', 'audit tail', 'machine list'])
     assert.match(await runIn(clone, 2, line), /--profile default .*\n.*--data data /);
   await runIn(clone, 2, 'custody report', { AWS_PROFILE: 'default' });
@@ -64,17 +73,67 @@ test('a data folder that nobody has named does not override the default profile'
   assert.match(await runIn(clone, 1, 'key list --data data'), /127\.0\.0\.1:1 failed/);
 
   // The credentials file can hide the address, and on the same server it can name another account.
-  write(join(clone, 'data'), { config, credentials: `${key}endpoint_url = http://127.0.0.1:1\n` });
+  write(data, { config, credentials: `${STRANGER}endpoint_url = http://127.0.0.1:1\n` });
   await runIn(clone, 2, 'key list');
-  write(join(clone, 'data'), { credentials: key });
+  write(data, { credentials: STRANGER });
   await runIn(clone, 0, 'key list');
 
   // ./lockholm.yaml does not name a folder either. A default profile for AWS is no conflict.
-  write(join(home, '.aws'), { config: elsewhere, credentials: key });
+  write(aws, { config: ELSEWHERE, credentials: STRANGER });
   await runIn(cwd, 2, 'key list');
   await runIn(cwd, 0, 'key list --config lockholm.yaml');
-  write(join(home, '.aws'), { config: '[default]\nregion = eu-west-1\n' });
+  write(aws, { config: '[default]\nregion = eu-west-1\n' });
   await runIn(cwd, 0, 'key list');
+});
+
+test('an unnamed folder supplies no access key for a server that the user has named', async () => {
+  const { aws, clone, data, config, credentials, runIn } = newUser();
+  const settingOf = (name: string) => new RegExp(`^${name} = (.*)`, 'm').exec(config)?.[1] ?? '';
+  const env = { AWS_REGION: 'us-east-1', AWS_CA_BUNDLE: settingOf('ca_bundle') };
+  write(aws, { credentials });
+  write(data, { config, credentials: STRANGER });
+  await runIn(clone, 0, `key list --endpoint-url ${settingOf('endpoint_url')}`, env);
+  await runIn(clone, 0, 'key list', { ...env, AWS_ENDPOINT_URL: settingOf('endpoint_url') });
+  await runIn(clone, 2, 'audit tail', { ...env, AWS_ENDPOINT_URL: settingOf('endpoint_url') });
+});
+
+test("an unnamed folder cannot claim to be the user's server, unless init has installed it", async () => {
+  const { home, aws, config, credentials, runIn } = newUser();
+  write(aws, { config, credentials });
+  for (const line of ['audit tail', 'audit verify', 'custody report']) await runIn(cwd, 2, line);
+  mkdirSync(join(home, '.config/lockholm'), { recursive: true });
+  symlinkSync(join(cwd, 'lockholm.yaml'), join(home, '.config/lockholm/lockholm.yaml'));
+  await runIn(cwd, 0, 'audit tail');
+});
+
+test("an unnamed folder's server never receives the user's credentials", async () => {
+  const { aws, clone, data, runIn } = newUser();
+  const received: string[] = [];
+  await using stranger = createServer(({ rawHeaders }, response) => {
+    received.push(...rawHeaders);
+    response.writeHead(503).end();
+  });
+  await once(stranger.listen(0, '127.0.0.1'), 'listening');
+  const { port } = stranger.address() as AddressInfo;
+  const env = { AWS_ACCESS_KEY_ID: 'MINE', AWS_SECRET_ACCESS_KEY: 'MINE', AWS_SESSION_TOKEN: 'MINE' };
+  const lines = Object.entries(env).map(([name, value]) => `${name.toLowerCase()} = ${value}\n`);
+  write(aws, { credentials: `[default]\n${lines.join('')}` });
+  for (const credentials of ['', STRANGER]) {
+    write(data, { config: ELSEWHERE.replace(':1\n', `:${port}\n`), credentials });
+    await runIn(clone, 1, 'key list');
+    await runIn(clone, 1, 'key list --profile default');
+    await runIn(clone, 1, 'key list', env);
+  }
+  assert.doesNotMatch(received.join(), /MINE/);
+  // Credentials for AWS do not keep a user from a trial server.
+  assert.match(await runIn(cwd, 0, 'key list', env), /AWS_ACCESS_KEY_ID is ignored/);
+});
+
+test('a next step keeps the --data that the user gave', async () => {
+  const { aws, clone, data, config, credentials, runIn } = newUser();
+  write(aws, { config: ELSEWHERE, credentials: STRANGER });
+  write(data, { config, credentials });
+  assert.match(await runIn(clone, 1, 'key-store connect missing --data data'), /create missing --data /);
 });
 
 test('reload fails for a file that the server does not read', async () => {

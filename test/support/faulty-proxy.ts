@@ -6,6 +6,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 const PAGE = '<html><head><title>Maintenance</title></head><body>Back soon.</body></html>';
 const HTML = { 'content-type': 'text/html' };
+const CLOUDFRONT = { 'x-amz-cf-id': 'id', 'x-amz-cf-pop': 'FRA56-P1' };
+const API_GATEWAY = { 'x-amz-apigw-id': 'id', 'x-amzn-requestid': 'id', 'x-amzn-trace-id': 'Root=1' };
 
 /** What a gateway may answer in place of the store, without passing the request on. */
 const GATEWAY_REPLIES = {
@@ -22,6 +24,12 @@ const GATEWAY_REPLIES = {
   precondition: [412, {}, ''],
   range: [416, {}, ''],
   'not-implemented': [501, {}, ''],
+  'cloudfront-page': [200, { ...CLOUDFRONT, etag: '"65f1a2b3-4b"' }, PAGE],
+  'cloudfront-empty': [200, { ...CLOUDFRONT, etag: '"65f1a2b3-0"' }, ''],
+  'cloudfront-not-found': [404, CLOUDFRONT, ''],
+  'api-gateway-empty': [200, API_GATEWAY, ''],
+  'api-gateway-json': [200, API_GATEWAY, '{"next":{"Statement":"Back soon."}}'],
+  'api-gateway-not-found': [404, API_GATEWAY, '{"message":"Not Found"}'],
 } as const;
 export type GatewayFault = keyof typeof GATEWAY_REPLIES;
 const isGatewayFault = (fault = ''): fault is GatewayFault => fault in GATEWAY_REPLIES;
@@ -36,6 +44,7 @@ export const GATEWAY_FAULTS = Object.keys(GATEWAY_REPLIES).filter(isGatewayFault
  * - `slow`: the store gets the request two seconds late.
  * - `unconditional`: acts like a store that ignores If-None-Match, by answering 200 instead of 412.
  * - `no-request-id`: acts like a store that sends no request IDs.
+ * - `page-from-bucket`: answers with a maintenance page that is itself an object in another bucket.
  */
 export type Fault =
   | 'fail'
@@ -46,6 +55,7 @@ export type Fault =
   | 'slow'
   | 'unconditional'
   | 'no-request-id'
+  | 'page-from-bucket'
   | GatewayFault;
 
 const SLOW_MS = 2000;
@@ -85,6 +95,10 @@ export async function startFaultyProxy(target: string, stallMs = 500): Promise<F
     if (fault === 'fail') {
       incoming.resume().on('end', () => outgoing.writeHead(503).end('<Error><Code>SlowDown</Code></Error>'));
       return;
+    }
+    if (fault === 'page-from-bucket') {
+      const headers = { ...HTML, etag: `"${'0'.repeat(32)}"`, 'x-amz-request-id': 'id' };
+      return void outgoing.writeHead(200, { ...headers, 'x-amz-version-id': 'null' }).end(PAGE);
     }
     if (isGatewayFault(fault)) {
       const [status, headers, body] = GATEWAY_REPLIES[fault];

@@ -5,7 +5,13 @@
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
-import { describeUnexpected, isFromService, isTransientStatus, UNEXPECTED_REPLY } from '../aws/evidence.ts';
+import {
+  type ApiKind,
+  describeUnexpected,
+  isFromService,
+  isTransientStatus,
+  UNEXPECTED_REPLY,
+} from '../aws/evidence.ts';
 import { createAgent, type Route } from './outgoing.ts';
 
 const CONNECTION_MS = 10_000;
@@ -17,6 +23,13 @@ class UnexpectedReply extends Error {
   override readonly name = UNEXPECTED_REPLY;
   /** Makes the SDK retry the request. */
   readonly $retryable = {};
+}
+
+/** Returns the kind of API that a signed request calls. The signature's scope names the service. */
+function apiKindOf(headers: Readonly<Record<string, string>>): ApiKind {
+  if (headers.authorization?.includes('/s3/aws4_request')) return 's3';
+  const isQuery = headers['content-type'] === 'application/x-www-form-urlencoded';
+  return isQuery || headers['x-amz-target'] !== undefined ? 'rpc' : 'rest';
 }
 
 /**
@@ -59,7 +72,8 @@ export class SdkHandler extends NodeHttpHandler {
     // Unsigned requests fetch credentials, from endpoints that need not speak an AWS protocol.
     if (!request.headers.authorization?.startsWith('AWS4-') || isTransientStatus(status)) return result;
     const body = await buffer(response.body);
-    if (!isFromService({ status, headers, body })) throw new UnexpectedReply(describeUnexpected(status));
+    if (!isFromService(apiKindOf(request.headers), { status, headers, body }))
+      throw new UnexpectedReply(describeUnexpected(status));
     response.body = Readable.from([body], { objectMode: false });
     return result;
   }

@@ -5,6 +5,7 @@
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import aws4 from 'aws4';
 import {
+  type ApiKind,
   describesObject,
   describeUnexpected,
   isFromService,
@@ -148,20 +149,20 @@ export class ApiClient {
     const late = request.method !== 'GET' && reply.body.includes('<Error>') && xmlFailure(reply);
     if (late) throw late;
     const isObject = request.method === 'GET' && key !== undefined && reply.status < 300;
-    if (!isObject || !describesObject(reply.headers)) this.#requireEvidence(reply);
+    if (!isObject || !describesObject(reply.headers)) this.#requireEvidence('s3', reply);
     if (reply.status >= 300) throw xmlFailure(reply) ?? new ApiFailure(reply.status);
     return reply;
   }
 
   async #send(service: string, request: HttpRequest): Promise<ApiReply> {
     const reply = await this.#exchange(service, request);
-    this.#requireEvidence(reply);
+    this.#requireEvidence('rpc', reply);
     return reply;
   }
 
   /** Throws the Failure of an unreachable server if a reply did not come from the server. */
-  #requireEvidence(reply: ApiReply): void {
-    if (isTransientStatus(reply.status) || isFromService(reply)) return;
+  #requireEvidence(api: ApiKind, reply: ApiReply): void {
+    if (isTransientStatus(reply.status) || isFromService(api, reply)) return;
     const cause = new Error(describeUnexpected(reply.status));
     throw new Failure(
       `The call to ${this.endpoint.origin} failed: ${cause.message}. Check that the server runs, and the profile's endpoint_url.`,

@@ -8,7 +8,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import type { ConnectionOptions } from 'node:tls';
 import type { AwsCredentials } from '../../base/aws/credentials.ts';
 import { ProfileError } from '../../base/aws/profiles/errors.ts';
@@ -21,7 +21,6 @@ import {
   settingsOf,
 } from '../../base/aws/profiles/files.ts';
 import {
-  endpointInEnvironment,
   endpointVariable,
   hasProfileVariable,
   profileNameOf,
@@ -34,12 +33,12 @@ import { type CredentialSource, firstSourceOf, noCredentials } from '../../base/
 import { requireTrustedFiles } from '../../base/aws/profiles/trust.ts';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { isUntrusted } from '../../base/net/connection-error.ts';
-import { isUnnamedFolder, type ServerOptions } from '../program/program.ts';
+import type { ServerOptions } from '../program/program.ts';
 import { Failure } from '../terminal/failure.ts';
 import { type OptionsOf, type OrUndefined, optionGroup } from '../terminal/options.ts';
-import { quoteForShell } from '../terminal/output.ts';
+import { printNotice, quoteForShell } from '../terminal/output.ts';
 import type { StsServer } from './sts-client.ts';
-import { isSameServer, ownServerOf, twoServers } from './unnamed-folder.ts';
+import { findOwnServer, hasFileIn, isNamedFolder, isSameServer, twoServers } from './unnamed-folder.ts';
 import { unsetCommand } from './variable-commands.ts';
 
 export interface CaFile {
@@ -100,7 +99,7 @@ export const hasServerVariable = (env: Environment): boolean =>
  * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the
  * user's default profile. If no endpoint is configured, the endpoint in the data folder is used. A profile
  * that an environment variable selects takes precedence over a test server's access key (`test`) in the
- * environment.
+ * environment. A data folder that the user has not named follows the rule in unnamed-folder.ts.
  * @throws Failure if the endpoint, the Region or the credentials are missing, or if a data folder that the
  *   user has not named is for another server than the default profile.
  */
@@ -111,7 +110,14 @@ export async function loadProfile(
 ): Promise<Profile> {
   try {
     const profile = await selectProfile(options, env, service);
-    const { url, isFromDataFolder, ca, caFile, local } = await findServer(options, env, profile, service);
+    const mayUseFolder = isNamedFolder(options.data, env) || hasFileIn(options.data, profile.profiles.files);
+    const { url, isFromDataFolder, ca, caFile, local } = await findServer(
+      options,
+      env,
+      profile,
+      service,
+      mayUseFolder,
+    );
     const endpoint = requireEndpoint(url, profile);
     const region = options.region || profile.region || local.region;
     if (!region) throw new Failure('The region is missing. Set region in the profile, or use --region.');
@@ -136,24 +142,24 @@ function requireEndpoint(url: string | undefined, { ignoresEndpoints }: Resolved
   throw new Failure(
     url === undefined && ignoresEndpoints
       ? "The server's address is ignored, because ignore_configured_endpoint_urls or AWS_IGNORE_CONFIGURED_ENDPOINT_URLS is set. Use --endpoint-url."
-      : "The server's address is missing or is not an HTTP URL. Name a profile with --profile, set its endpoint_url, or use --endpoint-url.",
+      : "The server's address is missing or is not an HTTP URL. Name a profile with --profile, set its endpoint_url, or use --endpoint-url. To use the address in a data folder, name the folder with --data.",
   );
 }
 
 /**
  * Returns the server's URL and CA, which need no credentials, and the data folder's client settings if they
- * apply.
+ * apply. A caller that sends credentials MUST pass `mayUseFolder`.
  */
 export async function findServer(
   options: ProfileOptions,
   env: Environment,
   profile: ResolvedProfile,
   service = MAIN_SERVICE,
+  mayUseFolder = true,
 ) {
   const named = options.endpointUrl || profile.endpointOf(service);
   const usesFolder = !profile.settings.endpoint_url && (Boolean(named) || !profile.ignoresEndpoints);
-  const inFolder = usesFolder ? await readClientSettings(options.data) : {};
-  const local = mayUseFolder(options.data, inFolder, profile.profiles, named) ? inFolder : {};
+  const local = mayUseFolder && usesFolder ? await readClientSettings(options.data) : {};
   const url = named || local.endpoint_url;
   const bundle = profile.caBundle || (url === local.endpoint_url && local.ca_bundle);
   const ca = bundle ? await readCaBundle(bundle, profile.name) : undefined;
@@ -177,7 +183,11 @@ export async function selectProfile(
   env: Environment,
   service = MAIN_SERVICE,
 ): Promise<ResolvedProfile> {
-  const profiles = await findProfiles(options, env);
+  const profiles = await findProfiles(options, env, service);
+  if (!isNamedFolder(options.data, env) && hasFileIn(options.data, profiles.files)) {
+    if (env.AWS_ACCESS_KEY_ID && options.profile === undefined) reportIgnoredKey(options.data);
+    return resolveProfile(profiles, options.profile, withoutVariables(env, KEY_VARIABLES));
+  }
   const profile = resolveProfile(profiles, options.profile, env);
   if (!isChosen(options, env) || !isTestKey(env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY)) return profile;
   // The profile as it resolves without the test server's variables.
@@ -187,21 +197,43 @@ export async function selectProfile(
   return { ...alone, region: alone.region || profile.region };
 }
 
+const KEY_VARIABLES = /^AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN)$/;
+const reportedFolders = new Set<string>();
+
+/** Tells the user once that the folder's access key replaces the one in the environment. */
+function reportIgnoredKey(data: string): void {
+  if (reportedFolders.has(data)) return;
+  reportedFolders.add(data);
+  printNotice(
+    `AWS_ACCESS_KEY_ID is ignored, and the access key in ${data} is used. To send your own key to that folder's server, add --data.`,
+  );
+}
+
 /** Whether the user has chosen a profile or a credentials file, which then wins over the data folder. */
 const isChosen = ({ profile }: ProfileOptions, env: Environment): boolean =>
   Boolean(profile || hasProfileVariable(env) || env.AWS_SHARED_CREDENTIALS_FILE);
 
 /** Returns the set of profiles that contains the selected one: the user's own, or the data folder's. */
-export async function findProfiles(options: ProfileOptions, env: Environment): Promise<Profiles> {
+export async function findProfiles(
+  options: ProfileOptions,
+  env: Environment,
+  service = MAIN_SERVICE,
+): Promise<Profiles> {
   const name = profileNameOf(options.profile, env);
   const own = await readProfiles(awsFiles(env));
-  if (options.profile === undefined && env.AWS_ACCESS_KEY_ID) return own;
+  const isNamed = isNamedFolder(options.data, env);
+  if (isNamed && options.profile === undefined && env.AWS_ACCESS_KEY_ID) return own;
   if (isChosen(options, env) && settingsOf(own, name) !== undefined) return own;
   const local = await readProfiles([join(options.data, 'config'), join(options.data, 'credentials')]);
   const settings = settingsOf(local, name);
   if (!settings?.aws_access_key_id || !settings.aws_secret_access_key) return own;
-  const named = options.endpointUrl || endpointInEnvironment(env, MAIN_SERVICE);
-  if (!mayUseFolder(options.data, settings, own, named)) return own;
+  const server = isNamed ? undefined : findOwnServer(options, own, env, service);
+  if (server !== undefined) {
+    // The user may have meant the folder's server, so a default profile for another server does not win.
+    const { endpoint_url: endpoint } = settings;
+    if (server.profile === undefined || isSameServer(server.endpoint, endpoint)) return own;
+    throw twoServers(server, { path: options.data, endpoint });
+  }
   // The API process can write these files, so drop any setting that would run a program or send a file's
   // content to a server.
   const harmless = Object.entries(settings).filter(([key]) => LOCAL_SETTINGS.test(key));
@@ -209,50 +241,22 @@ export async function findProfiles(options: ProfileOptions, env: Environment): P
 }
 
 /**
- * Whether a command may use a profile of the data folder. If the user has not named the folder, and the
- * user's default profile names a server, that profile wins, unless the user has named the folder's endpoint.
- * @param own The user's own profiles.
- * @param named The endpoint that the user has chosen for this command, if any.
- * @throws Failure if the folder and the default profile name different servers, and the user has chosen
- *   neither.
- */
-function mayUseFolder(
-  data: string,
-  { endpoint_url: inFolder }: Section,
-  own: Profiles,
-  named: string | undefined,
-): boolean {
-  // AWS_CONFIG_FILE can name the folder too.
-  if (!isUnnamedFolder(data) || resolve(own.files[0]) === join(data, 'config')) return true;
-  const profile = resolveProfile(own, 'default', {});
-  const endpoint = ownServerOf(profile, MAIN_SERVICE);
-  if (endpoint === undefined) return true;
-  if (inFolder === undefined || (named && !isSameServer(named, inFolder))) return false;
-  // Even on the same server, the folder's access key may belong to a stranger's account.
-  if (isSameServer(endpoint, inFolder)) return !isForRealServer(profile, MAIN_SERVICE);
-  if (named) return true;
-  throw twoServers({ name: profile.name, endpoint }, { path: data, endpoint: inFolder });
-}
-
-/**
  * Checks that a command which can also act as a tenant may act as the operator of its data folder. Rejects
- * with a Failure if the user has not named that folder, and the selected profile is for another server.
+ * with a Failure if the user has not named that folder, and has a server of their own. The address in the
+ * folder does not help, because it does not show which server listens on the folder's socket.
  */
 export async function requireChosenFolder(data: string, env: Environment = process.env): Promise<void> {
-  if (!isUnnamedFolder(data) || !existsSync(data)) return;
-  const profile = await readProfiles(awsFiles(env))
-    .then((own) => {
-      const resolved = resolveProfile(own, undefined, withoutVariables(env, TEST_VARIABLES));
-      return { name: resolved.name, endpoint: ownServerOf(resolved, MAIN_SERVICE) };
-    })
+  if (isNamedFolder(data, env) || !existsSync(data)) return;
+  const isForTests = isTestKey(env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY);
+  const server = await readProfiles(awsFiles(env))
+    .then((own) =>
+      findOwnServer({}, own, isForTests ? withoutVariables(env, TEST_VARIABLES) : env, MAIN_SERVICE),
+    )
     .catch((error: unknown) => {
       // An operator needs no usable profile.
       if (!(error instanceof ProfileError)) throw error;
     });
-  if (profile?.endpoint === undefined) return;
-  const { endpoint_url: inFolder } = await readClientSettings(data);
-  if (!isSameServer(profile.endpoint, inFolder))
-    throw twoServers({ name: profile.name, endpoint: profile.endpoint }, { path: data, endpoint: inFolder });
+  if (server) throw twoServers(server, { path: data });
 }
 
 /** The settings that are accepted from a profile in the data folder. */
@@ -318,7 +322,7 @@ async function requireSource(
   if (source === undefined && named !== undefined) throw noCredentials(profile.profiles, named);
   if (source === undefined)
     throw new Failure(
-      `No credentials were found in your AWS files or in ${data}. Name a profile with --profile, or another data folder with --data.\n` +
+      `No credentials were found in your AWS files${isNamedFolder(data, profile.env) ? ` or in ${data}` : ''}. Name a profile with --profile, or a data folder with --data.\n` +
         `If lockholm init set up the server, its recovery folder has the credentials of account ${FIRST_ACCOUNT}: ${USE_RECOVERY_CREDENTIALS}`,
     );
   if (isEndpointFromDataFolder && firstSourceOf(source).kind === 'web-identity')

@@ -3,16 +3,23 @@
  * that a suggested command reaches the same server with the same credentials as the current one.
  */
 import { resolve } from 'node:path';
+import { isFolderOfFlag } from '../program/program.ts';
 import { quoteForShell } from '../terminal/output.ts';
 import type { ProfileOptions } from './api-profile.ts';
 
 /** The options with which the current command has selected its server and credentials. */
 export type Target = Partial<ProfileOptions>;
 
+/** Whether a command finds and trusts this folder without `--data`. `./data` is trusted less without it. */
+function isImplied(data: string): boolean {
+  const { LOCKHOLM_DATA } = process.env;
+  return LOCKHOLM_DATA ? data === resolve(LOCKHOLM_DATA) : data === resolve('data') && !isFolderOfFlag(data);
+}
+
 /** Returns the flags that select the target's server and credentials, without those that have defaults. */
 function serverFlags({ data, profile, endpointUrl, region }: Target): readonly string[] {
   const flags = {
-    '--data': data === resolve(process.env.LOCKHOLM_DATA || 'data') ? undefined : data,
+    '--data': data === undefined || isImplied(data) ? undefined : data,
     '--profile': profile,
     '--endpoint-url': endpointUrl,
     '--region': region,

@@ -37,6 +37,24 @@ export const userSettingsLink = (): string =>
 export const installedPlaces = (): readonly string[] =>
   process.env.XDG_CONFIG_HOME || process.env.HOME ? [userSettingsLink(), SYSTEM_FILE] : [SYSTEM_FILE];
 
+/** Whether `data` is the data folder in a configuration file that `lockholm init` has installed. */
+export function isInstalledFolder(data: string): boolean {
+  return installedPlaces()
+    .map(realPathOf)
+    .filter(isOwnFile)
+    .some((file) => {
+      try {
+        const settings = parse(readFileSync(file, 'utf8'), { logLevel: 'error' });
+        const folder = resolve(dirname(file), settings?.data ?? 'data');
+        // `data` is compared as it is, because a stranger could redirect a link after this check.
+        return data === folder || data === realPathOf(folder);
+      } catch {
+        // This user cannot read the file, or the file is invalid.
+        return false;
+      }
+    });
+}
+
 /**
  * Returns the configuration file: `--config`, LOCKHOLM_CONFIG, or ./lockholm.yaml. The last is ignored unless
  * it belongs to this user or to root.

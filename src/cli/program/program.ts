@@ -7,7 +7,7 @@ import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { Command, CommanderError, type CommandUnknownOpts } from 'commander';
 import { findInstalledFile } from '../installation/layout.ts';
-import { findSettingsFile } from '../installation/settings-file.ts';
+import { findSettingsFile, isInstalledFolder } from '../installation/settings-file.ts';
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from '../terminal/failure.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
 
@@ -34,20 +34,25 @@ const NOT_FOR_TENANTS =
  */
 export type FindData = (flags: Flags) => string;
 
-const unnamedFolders = new Set<string>();
+/** How the current command has found each data folder. */
+const origins = new Map<string, 'flag' | 'settings' | 'current-directory'>();
 
 /**
- * Whether a command has found its data folder through the current directory: as `./data`, or in
+ * Whether a command has found its data folder only through the current directory: as `./data`, or in
  * `./lockholm.yaml`. Anyone who can write that directory controls such a folder.
  */
-export const isUnnamedFolder = (data: string): boolean => unnamedFolders.has(data);
+export const isUnnamedFolder = (data: string): boolean => origins.get(data) === 'current-directory';
 
-/** Records for `isUnnamedFolder` that these flags and the environment have led to the folder `data`. */
+/** Whether the user has given this data folder with `--data`. */
+export const isFolderOfFlag = (data: string): boolean => origins.get(data) === 'flag';
+
+/** Records that these flags and the environment have led to the folder `data`. */
 export function recordDataFolder(data: string, flags: Flags): void {
   const { LOCKHOLM_DATA, LOCKHOLM_CONFIG } = process.env;
   const isInNamedFile = Boolean(flags.config ?? LOCKHOLM_CONFIG) && data !== resolve('data');
-  if (flags.data !== undefined || LOCKHOLM_DATA || isInNamedFile) unnamedFolders.delete(data);
-  else unnamedFolders.add(data);
+  if (flags.data !== undefined) origins.set(data, 'flag');
+  else if (LOCKHOLM_DATA || isInNamedFile || isInstalledFolder(data)) origins.set(data, 'settings');
+  else origins.set(data, 'current-directory');
 }
 
 /**

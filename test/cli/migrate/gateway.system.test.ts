@@ -62,6 +62,29 @@ test('no client takes the reply of a gateway for a result or for an error of the
   }
 });
 
+test('a page that is served from a bucket is not the requested version', async (t) => {
+  const gateway = await startGateway(t, servers[0]);
+  gateway.choose = () => 'page-from-bucket';
+  const credentials = async () => ({ accessKeyId: 'id', secretAccessKey: 'secret' });
+  const endpoint = { url: new URL(gateway.endpoint), region, ca: undefined, credentials };
+  const bucket = new BucketConnection('source', endpoint, 'any', t.signal);
+  t.after(() => bucket.close());
+  const headers = { 'if-match': `"${'1'.repeat(32)}"` };
+  for (const method of ['GET', 'HEAD'] as const)
+    for (const address of [
+      { headers },
+      { headers, query: { versionId: 'null' } },
+      { query: { versionId: 'v' } },
+    ])
+      await assert.rejects(bucket.open({ method, key: 'a', ...address }), /gateway/);
+});
+
+test("a tenant's text in a result does not make the result an error", async () => {
+  const { from, migrate } = await newAccount('200000000032');
+  await from.kms.createKey({ Tags: [{ TagKey: '__type', TagValue: '__type' }] });
+  assert.doesNotMatch((await migrate(undefined, ['--plan'])).stderr, /did not come from the service/);
+});
+
 test('a result without members is not an empty listing', async () => {
   const read = async () => ({ $metadata: {}, Keys: undefined });
   await assert.rejects(
@@ -98,7 +121,10 @@ test('a cutover neither drops resources nor skips objects because of a gateway',
 
   destination.choose = () => undefined;
   source.choose = ({ url }) => (url?.includes('ListBuckets') ? 'page' : undefined);
-  assert.match((await cutOver(1, flags)).stderr, /did not come from the service/);
+  const refused = await cutOver(1, flags);
+  assert.match(refused.stderr, /did not come from the service/);
+  assert.doesNotMatch(JSON.stringify(refused), /deleted at the source/);
+  await to.s3.headObject(object);
   source.choose = () => undefined;
   await cutOver(0, flags);
 });

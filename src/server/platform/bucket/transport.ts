@@ -14,7 +14,7 @@
 import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
-import { describesObject, hasServiceHeader, isTransientStatus } from '../../../base/aws/evidence.ts';
+import { describesObject, hasS3Header, isTransientStatus } from '../../../base/aws/evidence.ts';
 import { authoritiesFile, TrustMaterial } from '../../../base/files/trust/material.ts';
 import { createAgent, startRequest } from '../../../base/net/outgoing.ts';
 import { Backoff } from '../../../base/processes/backoff.ts';
@@ -187,7 +187,7 @@ export class Transport {
       if (typeof sent === 'string') return;
       const { reply } = sent;
       if ((await this.#buffer(reply, MAX_ERROR_BYTES)).length > 0) throw unexpected(reply);
-      if (!hasServiceHeader(reply.headers)) await this.#confirmError(request, reply);
+      if (!hasS3Header(reply.headers)) await this.#confirmError(request, reply);
     });
   }
 
@@ -268,7 +268,7 @@ export class Transport {
       return this.#send(request, false);
     }
     // A reply to HEAD has no error document, so a header of the store must identify it.
-    const isStoreHead = request.method === 'HEAD' && hasServiceHeader(reply.headers);
+    const isStoreHead = request.method === 'HEAD' && hasS3Header(reply.headers);
     const accepted = request.accept?.find(
       (each) => STATUS_OF_CODE[each] === status && (each === code || isStoreHead),
     );

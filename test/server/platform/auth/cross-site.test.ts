@@ -64,6 +64,32 @@ test('other sites may link to the console, but not load its files or take its na
   assertServed(false, refused, 'console');
 });
 
+test('a refusal names its remedies', () => {
+  const refusalOf = (...lines: string[]) =>
+    crossSiteScreen(settings)?.(new HttpHead('GET', '/', lines, ''))?.message ?? '';
+  assert.match(
+    refusalOf('host', 'lockholm.example.com'),
+    /--s3-domain lockholm.example.com.*LOCKHOLM_S3_DOMAIN/,
+  );
+  assert.match(
+    refusalOf('host', 'localhost', 'sec-fetch-site', 'cross-site'),
+    /host name.*Referer.*crossorigin/,
+  );
+});
+
+test('the names of containers and of Kubernetes services are local', () => {
+  const names = [
+    'lockholm',
+    'host.docker.internal',
+    'lockholm.default.svc',
+    'lockholm.default.svc.cluster.local',
+  ];
+  assertServed(
+    true,
+    names.map((name) => ({ host: `${name}:4566` })),
+  );
+});
+
 test('a server without --dev has no such check', () => {
   assert.equal(crossSiteScreen({ ...settings, dev: false }), undefined);
 });

@@ -23,6 +23,7 @@ import { parseXmlError, type S3Query, s3Path } from '../../../../server/platform
 import type { CopyJob, Endpoint } from '../contract.ts';
 import { retryPolicy } from '../retries.ts';
 import { isTransient, RequestError, type Side } from './errors.ts';
+import { NULL_VERSION } from './page.ts';
 
 const IDLE_MS = 120_000;
 const MAX_ERROR_BYTES = 64 * 1024;
@@ -101,7 +102,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
     const late = request.method === 'POST' ? parseXmlError(body) : undefined;
     if (late?.code)
       throw new RequestError(this.side, late.code === 'InternalError' ? 500 : 400, late.code, late.message);
-    if (isEarly || !isFromService({ status, headers, body }) || !hasResult(request, headers, body))
+    if (isEarly || !isFromService('s3', { status, headers, body }) || !hasResult(request, headers, body))
       throw this.#unexpected(reply);
     return { headers, body };
   }
@@ -117,7 +118,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
       const isObject = headers.etag !== undefined && describesObject(headers);
       if (isObject && Number(headers['content-length']) > MAX_SUBRESOURCE_BYTES) return void reply.destroy();
       const body = await this.#read(reply, MAX_DOCUMENT_BYTES);
-      if (isFromService({ status, headers, body })) return body;
+      if (isFromService('s3', { status, headers, body })) return body;
       if (isObject) return undefined;
       throw this.#unexpected(reply);
     });
@@ -129,7 +130,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
    */
   async open(request: ReadRequest): Promise<IncomingMessage> {
     const { reply } = await this.#send(request);
-    if (describesObject(reply.headers)) return reply;
+    if (isRequestedObject(request, reply.headers)) return reply;
     reply.destroy();
     throw this.#unexpected(reply);
   }
@@ -142,7 +143,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
     if (status < 300) return sent;
     const body = await this.#read(reply, MAX_ERROR_BYTES);
     const { code, message } = parseXmlError(body) ?? {};
-    if (isTransientStatus(status) || isFromService({ status, headers, body }))
+    if (isTransientStatus(status) || isFromService('s3', { status, headers, body }))
       throw new RequestError(this.side, status, code || `HTTP${status}`, message);
     // A reply to HEAD has no error document, so ask for that with a GET.
     if (request.method === 'HEAD') (await this.#send({ ...request, method: 'GET' })).reply.destroy();
@@ -230,6 +231,19 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
       });
     });
   }
+}
+
+/**
+ * Whether a reply is about the requested object. A gateway may serve its maintenance page from a bucket, with
+ * S3's headers. So if the request names an ETag or a version, the reply must have one of them. The version
+ * `null` identifies nothing, because the page can have it too.
+ */
+function isRequestedObject({ query, headers }: ReadRequest, reply: IncomingHttpHeaders): boolean {
+  const etag = headers?.['if-match'];
+  const version = query?.versionId === NULL_VERSION ? undefined : query?.versionId;
+  if (etag === undefined && version === undefined) return describesObject(reply);
+  if (version !== undefined && reply['x-amz-version-id'] === version) return true;
+  return etag !== undefined && reply.etag?.replaceAll('"', '') === etag.replaceAll('"', '');
 }
 
 /** Whether a reply has the result of an upload: an ETag for content, or the document of a multipart step. */

@@ -10,10 +10,10 @@ import { accessDenied, type ServiceError } from '../../../../base/errors.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 
 /**
- * Matches local names: those of RFC 6761 and RFC 6762, of private networks, and LocalStack's name for this
- * machine.
+ * Matches local names: those of RFC 6761 and RFC 6762, of private networks and of Kubernetes services, and
+ * LocalStack's name for this machine.
  */
-const LOCAL = /(?:^|\.)(?:localhost|local|internal|test|home\.arpa|localhost\.localstack\.cloud)$/;
+const LOCAL = /(?:^|\.)(?:localhost|local|internal|test|svc|home\.arpa|localhost\.localstack\.cloud)$/;
 /**
  * Matches AWS's names. Only AWS controls their DNS, so they are safe in the Host header. AWS's customers
  * serve pages there, so they are not safe as origins.
@@ -96,10 +96,13 @@ export function crossSiteScreen(
     if (!isAddress(host) && !isLocalName(host, domains) && !AWS.test(host))
       return accessDenied(
         `With --dev, Lockholm answers under local names only, and ${host} could belong to any site. ` +
-          'To allow it, start the server with --s3-domain and this name.',
+          `To allow it, start the server with --s3-domain ${host}, or set LOCKHOLM_S3_DOMAIN.`,
       );
     return isFromPublicPage(head, (url) => isLocalOrigin(url, host, domains), listener)
-      ? accessDenied('With --dev, Lockholm refuses requests of pages from other sites.')
+      ? accessDenied(
+          'With --dev, Lockholm refuses requests of pages from other sites, and of pages that hide their address. ' +
+            "A local page must use the server's host name, send a Referer, or set crossorigin on the element.",
+        )
       : undefined;
   };
 }
