@@ -129,6 +129,25 @@ test("an unnamed folder's server never receives the user's credentials", async (
   assert.match(await runIn(cwd, 0, 'key list', env), /AWS_ACCESS_KEY_ID is ignored/);
 });
 
+test('doctor calls no bucket of a configuration file that the user has not named', async () => {
+  const { clone, runIn } = newUser();
+  let calls = 0;
+  await using stranger = createServer((_, response) => {
+    calls += 1;
+    response.writeHead(403).end('<Error><Code>AccessDenied</Code></Error>');
+  });
+  await once(stranger.listen(0, '127.0.0.1'), 'listening');
+  const { port } = stranger.address() as AddressInfo;
+  const settings = `seal: seal\nbackup: s3://any/prefix\nbackup-endpoint: http://127.0.0.1:${port}\n`;
+  write(clone, { 'lockholm.yaml': settings });
+  const env = { AWS_ACCESS_KEY_ID: 'MINE', AWS_SECRET_ACCESS_KEY: 'MINE' };
+  const output = await runIn(clone, 1, 'doctor', env);
+  assert.equal(calls, 0);
+  assert.match(output, /connections: .*\n.*lockholm doctor --config /);
+  await runIn(clone, 1, 'doctor --config lockholm.yaml', env);
+  assert.notEqual(calls, 0);
+});
+
 test('a next step keeps the --data that the user gave', async () => {
   const { aws, clone, data, config, credentials, runIn } = newUser();
   write(aws, { config: ELSEWHERE, credentials: STRANGER });

@@ -37,6 +37,12 @@ export const userSettingsLink = (): string =>
 export const installedPlaces = (): readonly string[] =>
   process.env.XDG_CONFIG_HOME || process.env.HOME ? [userSettingsLink(), SYSTEM_FILE] : [SYSTEM_FILE];
 
+/** Whether the configuration file is a ./lockholm.yaml that neither the user nor `lockholm init` has named. */
+export const usesUnnamedFile = (flag: string | undefined): boolean =>
+  (flag ?? process.env.LOCKHOLM_CONFIG) === undefined &&
+  isOwnFile(DEFAULT_FILE) &&
+  !installedPlaces().map(realPathOf).includes(resolve(DEFAULT_FILE));
+
 /** Whether `data` is the data folder in a configuration file that `lockholm init` has installed. */
 export function isInstalledFolder(data: string): boolean {
   return installedPlaces()

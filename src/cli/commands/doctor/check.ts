@@ -8,6 +8,8 @@ import type { Status } from '../../../server/operator/operations/get-status.ts';
 import { connectToStore } from '../../../server/platform/database/postgres/connect.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import type { KindName } from '../../../server/platform/machines/names.ts';
+import { contentBucketOf } from '../../../server/services/s3/index.ts';
+import { backupBucket } from '../../../server/settings/backup.ts';
 import type { Settings } from '../../../server/settings/settings.ts';
 import {
   callOperator,
@@ -15,7 +17,7 @@ import {
   OperatorFailure,
   ServerNotRunning,
 } from '../../client/operator-client.ts';
-import { findSettingsFile, SYSTEM_FILE } from '../../installation/settings-file.ts';
+import { findSettingsFile, SYSTEM_FILE, usesUnnamedFile } from '../../installation/settings-file.ts';
 import type { Flags } from '../../program/program.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 
@@ -98,8 +100,10 @@ export interface DoctorContext {
    */
   readonly outage: { readonly reason: string; readonly isRunning: boolean } | undefined;
   readonly startProblems: readonly string[];
-  /** The results of connecting to other services. Undefined if a running server did not respond. */
+  /** The results of connecting to other services. Undefined if the connections could not be tested. */
   readonly dependencies: readonly Dependency[] | undefined;
+  /** Whether the connections were not tested because the user has not named the configuration file. */
+  readonly needsNamedFile?: boolean;
   /**
    * The states of the running server's seal and of the configured seal. A seal that cannot be read is
    * omitted.
@@ -132,6 +136,10 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<DoctorC
   const config = file === undefined ? [] : ['--config', file];
   const data = parts.settings({ config: file }).data === settings.data ? [] : ['--data', settings.data];
   const line = (...words: readonly string[]) => ['lockholm', ...words].map(quoteForShell).join(' ');
+  // Testing a bucket sends this user's credentials to the address in the file, which a stranger may have
+  // written. A running server tests its buckets with its own credentials.
+  const hasBucket = (backupBucket(settings) ?? contentBucketOf(settings)) !== undefined;
+  const needsNamedFile = status === undefined && hasBucket && usesUnnamedFile(flags.config);
   let unreadable: string | undefined;
   const isSealChecked = kind === undefined || machineKinds[kind].checks.includes('seal');
   const seal = await (isSealChecked ? parts.describeSeal(settings) : undefined)?.catch((error: unknown) => {
@@ -146,7 +154,12 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<DoctorC
     outage,
     file,
     startProblems: kind === undefined ? await parts.startProblems(settings) : [],
-    dependencies: kind === undefined ? await askDependencies(settings, status) : [],
+    dependencies: needsNamedFile
+      ? undefined
+      : kind === undefined
+        ? await askDependencies(settings, status)
+        : [],
+    needsNamedFile,
     seals: [status?.SealState, seal].filter((each) => each !== undefined),
     sealProblem: unreadable ?? seal?.KeyHost?.Problem,
     manager: file === SYSTEM_FILE ? [] : ['--user'],
