@@ -77,8 +77,8 @@ const OBJECT_ROOTS = ['Tagging', 'Retention', 'LegalHold'];
 const MIXED_CASE = /^(?!Html$)[A-Z]+[a-z]/;
 
 /**
- * Whether a document has the form of an error of S3, of IAM and STS, or of EC2. A tenant's text cannot match a
- * search for a tag, because XML escapes `<` in text.
+ * Whether a document has the form of an error of S3, of IAM and STS, or of EC2. A tenant's text cannot match
+ * a search for a tag, because XML escapes `<` in text.
  */
 const isErrorDocument = (root: string, text: string): boolean =>
   root === 'Error' || root === 'ErrorResponse' || (root === 'Response' && text.includes('<Error>'));

@@ -37,7 +37,7 @@ export const userSettingsLink = (): string =>
 export const installedPlaces = (): readonly string[] =>
   process.env.XDG_CONFIG_HOME || process.env.HOME ? [userSettingsLink(), SYSTEM_FILE] : [SYSTEM_FILE];
 
-/** Whether the configuration file is a ./lockholm.yaml that neither the user nor `lockholm init` has named. */
+/** Whether the configuration file is a ./lockholm.yaml that neither the user nor `init` has named. */
 export const usesUnnamedFile = (flag: string | undefined): boolean =>
   (flag ?? process.env.LOCKHOLM_CONFIG) === undefined &&
   isOwnFile(DEFAULT_FILE) &&

@@ -45,7 +45,10 @@ test('an archived old version is skipped only on request, and a public bucket ge
     return id === 'v2' ? [403, '<Error><Code>InvalidObjectState</Code></Error>'] : [200, id];
   }
   const store = createServer(({ url = '' }, response) => {
-    const [status, body] = answer(new URL(url, 'http://store'));
+    const target = new URL(url, 'http://store');
+    const [status, body] = answer(target);
+    const versionId = target.searchParams.get('versionId');
+    if (versionId !== null) response.setHeader('x-amz-version-id', versionId);
     response.writeHead(status, { 'x-amz-request-id': '1' }).end(body);
   });
   await once(store.listen(0, '127.0.0.1'), 'listening');

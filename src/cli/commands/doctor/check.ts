@@ -8,8 +8,6 @@ import type { Status } from '../../../server/operator/operations/get-status.ts';
 import { connectToStore } from '../../../server/platform/database/postgres/connect.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import type { KindName } from '../../../server/platform/machines/names.ts';
-import { contentBucketOf } from '../../../server/services/s3/index.ts';
-import { backupBucket } from '../../../server/settings/backup.ts';
 import type { Settings } from '../../../server/settings/settings.ts';
 import {
   callOperator,
@@ -138,7 +136,7 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<DoctorC
   const line = (...words: readonly string[]) => ['lockholm', ...words].map(quoteForShell).join(' ');
   // Testing a bucket sends this user's credentials to the address in the file, which a stranger may have
   // written. A running server tests its buckets with its own credentials.
-  const hasBucket = (backupBucket(settings) ?? contentBucketOf(settings)) !== undefined;
+  const hasBucket = (settings.backupEndpoint ?? settings.objectsEndpoint) !== null;
   const needsNamedFile = status === undefined && hasBucket && usesUnnamedFile(flags.config);
   let unreadable: string | undefined;
   const isSealChecked = kind === undefined || machineKinds[kind].checks.includes('seal');
