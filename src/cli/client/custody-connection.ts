@@ -27,7 +27,10 @@ export const addCustodyOptions = optionGroup((command) =>
   ),
 );
 
-export type CustodyOptions = ProfileOptions & Pick<OptionsOf<typeof addCustodyOptions>, 'json' | 'stopped'>;
+/** `asTenant` makes a command act as a tenant, even if it finds a data folder. */
+type RoleOptions = ProfileOptions & { readonly asTenant?: true };
+
+export type CustodyOptions = RoleOptions & Pick<OptionsOf<typeof addCustodyOptions>, 'json' | 'stopped'>;
 
 /** Calls a custody operation as the operator or as a tenant. Rejects with a Failure. */
 export async function callCustody<N extends keyof SharedApi, const Given extends object>(
@@ -49,8 +52,8 @@ export async function callCustody<N extends keyof SharedApi, const Given extends
  * Whether a command acts as a tenant and not as the operator. AWS environment variables count only if there
  * is no data folder, because operators also have those variables set.
  */
-export function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolean {
-  if (profile !== undefined || endpointUrl !== undefined) return true;
+export function isTenant({ asTenant, profile, endpointUrl, data }: RoleOptions): boolean {
+  if (asTenant || profile !== undefined || endpointUrl !== undefined) return true;
   return hasServerVariable(process.env) && isMissingDefault(data);
 }
 
@@ -58,7 +61,7 @@ export function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolea
  * Like `isTenant`, for the point at which a command chooses its server. Rejects with a Failure if a data
  * folder that the user has not named would replace the server of the user's profile.
  */
-export async function actsAsTenant(options: ProfileOptions): Promise<boolean> {
+export async function actsAsTenant(options: RoleOptions): Promise<boolean> {
   if (isTenant(options)) return true;
   await requireChosenFolder(options.data);
   return false;

@@ -44,6 +44,8 @@ async function copyFrom(bucket: string, script: Script, { compares = false, hasA
     const unknown = ['object-lock', 'tagging', 'ownershipControls', ...(hasAcls ? [] : ['acl'])];
     const isDetail = unknown.some((name) => query.has(name));
     const [status, body, headers] = isDetail ? [501, ''] : script(path.slice(bucket.length + 2), query);
+    const versionId = query.get('versionId');
+    if (versionId !== null) response.setHeader('x-amz-version-id', versionId);
     response.writeHead(status, { 'x-amz-request-id': '1', ...headers }).end(Buffer.from(body));
   });
   await once(store.listen(0, '127.0.0.1'), 'listening');

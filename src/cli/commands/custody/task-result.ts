@@ -24,12 +24,11 @@ export async function finishTask(options: TaskOptions, result: TaskResult): Prom
 }
 
 /**
- * Prints the custody summary. It sets the endpoint, so that the summary comes from the server that the task
- * used, with the tenant's credentials.
+ * Prints the custody summary. It acts as a tenant, so that the summary comes from the server that the task
+ * used, with the same credentials.
  */
 async function printCustody(options: TaskOptions, subject: string): Promise<void> {
   const endpointUrl = (await loadProfile(options)).endpoint.origin;
-  const asTenant = { ...options, endpointUrl };
   // The suggested command needs a profile or a data folder. If it has neither, add the endpoint to it.
   const isComplete = options.profile !== undefined || existsSync(options.data);
   // Also add the profile, because AWS_PROFILE may have been set for this command alone. An access key in the
@@ -37,6 +36,6 @@ async function printCustody(options: TaskOptions, subject: string): Promise<void
   const { env } = process;
   const profile =
     !env.AWS_ACCESS_KEY_ID && hasProfileVariable(env) ? profileNameOf(options.profile, env) : undefined;
-  const target = isComplete ? options : { ...asTenant, profile };
-  await (await import('./report.ts')).printSummary(asTenant, subject, target);
+  const target = isComplete ? options : { ...options, endpointUrl, profile };
+  await (await import('./report.ts')).printSummary({ ...options, asTenant: true }, subject, target);
 }
