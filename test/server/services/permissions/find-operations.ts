@@ -10,7 +10,7 @@
  */
 
 import { join, relative } from 'node:path';
-import { type Node, SyntaxKind } from 'typescript/ast';
+import { type Node, NodeFlags, SyntaxKind } from 'typescript/ast';
 import * as is from 'typescript/ast/is';
 import { API, type Checker, SymbolFlags } from 'typescript/sync';
 import { root } from '../../../architecture/source.ts';
@@ -69,12 +69,28 @@ function isOneElement(node: Node): boolean {
   );
 }
 
-/** Whether `{ targets }` passes on the result of another resolver, which is then followed by itself. */
+/**
+ * Whether `{ targets }` passes on the result of another resolver, which is then followed by itself. Every
+ * variable of that name in the block must be destructured with `const`, so that nothing can replace the list.
+ */
 function isPassedOn(member: Node): boolean {
   let block = member.parent;
   while (!is.isBlock(block) && !is.isSourceFile(block)) block = block.parent;
-  return valuesIn(block).some(
-    (node) => is.isBindingElement(node) && node.name && nameOf(node.name) === 'targets',
+  const variables = valuesIn(block).filter(
+    (node) =>
+      (is.isBindingElement(node) || is.isVariableDeclaration(node)) &&
+      node.name &&
+      nameOf(node.name) === 'targets',
+  );
+  return variables.length > 0 && variables.every(isConstBinding);
+}
+
+function isConstBinding(node: Node): boolean {
+  const declaration = node.parent.parent;
+  return (
+    is.isBindingElement(node) &&
+    is.isVariableDeclaration(declaration) &&
+    (declaration.parent.flags & NodeFlags.Const) !== 0
   );
 }
 

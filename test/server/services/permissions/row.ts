@@ -7,7 +7,7 @@ import type { Client, Site } from './site.ts';
 /** Condition keys, each with the value that the request must have. */
 export type Context = Readonly<Record<string, string>>;
 
-/** One permission. It becomes an Allow statement, or a KMS grant. */
+/** One permission. It becomes an Allow statement in the caller's policy, unless `givenBy` is set. */
 export interface Permission {
   readonly action: string;
   readonly resource: string;
@@ -17,8 +17,8 @@ export interface Permission {
    * permission.
    */
   readonly unless?: Context;
-  /** Set if the permission is a grant. `context` is then the encryption context that the grant requires. */
-  readonly isGrant?: true;
+  /** What else gives the permission. For a KMS grant, `context` is the encryption context that it requires. */
+  readonly givenBy?: 'grant' | 'bucket policy';
 }
 
 export interface Request {
@@ -67,3 +67,5 @@ export const inRegion = (region: string): Context => ({ 'aws:RequestedRegion': r
 /** The tag that requests add, and the context that it gives them. */
 export const TAG = { Key: 'team', Value: 'blue' };
 export const withTag: Context = { 'aws:RequestTag/team': 'blue' };
+/** The context of a resource that has the tag. */
+export const ofTagged: Context = { 'aws:ResourceTag/team': 'blue' };

@@ -1,15 +1,18 @@
 /**
  * Runs the permission table (table.ts). For each row, the request must be denied without any one of its
- * permissions. It must then succeed with exactly these permissions, which shows that each denial was due to
- * the missing one, and that each check has the resource and the context of the row.
+ * permissions, and also if the policy of a key or bucket denies one. It must then succeed with exactly these
+ * permissions, which shows that each denial was due to the withheld one, and that each check has the resource
+ * and the context of the row.
  */
 
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import type { S3Reply } from '../s3/s3-raw.ts';
-import { arnOf, type Permission, type Request } from './row.ts';
-import { startSite, USER } from './site.ts';
+import { findResourcePolicy } from './resource-policies.ts';
+import type { Permission, Request } from './row.ts';
+import { OTHER_ACCOUNT, startSite, USER } from './site.ts';
 import { table } from './table.ts';
 
 // Subjects: src/server/services/ src/server/platform/service/
@@ -25,22 +28,37 @@ const statementOf = ({ action, resource, context, unless }: Permission) => ({
   ...(unless && { Condition: { StringNotEquals: unless } }),
 });
 
+const callerOf = ({ isFromOtherAccount }: Request): string =>
+  `arn:aws:iam::${isFromOtherAccount ? OTHER_ACCOUNT : FIRST_ACCOUNT}:user/${USER}`;
+
+/** Returns the statement of a resource policy that allows or denies exactly this permission to the caller. */
+const resourceStatementOf = (Effect: 'Allow' | 'Deny', request: Request, permission: Permission) => ({
+  ...statementOf(permission.givenBy === 'grant' ? { ...permission, context: {} } : permission),
+  Effect,
+  Principal: { AWS: callerOf(request) },
+});
+
 /** Sends the request as a user who has only these permissions. */
 async function sendWith(request: Request, permissions: readonly Permission[]): Promise<S3Reply> {
-  await using grants = new AsyncDisposableStack();
-  for (const { action, resource: KeyId, context } of permissions.filter(({ isGrant }) => isGrant)) {
+  const givenBy = (way: Permission['givenBy']) => permissions.filter((each) => each.givenBy === way);
+  await using given = new AsyncDisposableStack();
+  for (const { action, resource: KeyId, context } of givenBy('grant')) {
     const { GrantId } = await site.json('kms:CreateGrant', {
       KeyId,
-      GranteePrincipal: arnOf('iam', `user/${USER}`),
+      GranteePrincipal: callerOf(request),
       Operations: [action.slice('kms:'.length)],
       Constraints: { EncryptionContextEquals: context },
     });
-    grants.defer(async () => void (await site.must('kms:RevokeGrant', { KeyId, GrantId })));
+    given.defer(async () => void (await site.must('kms:RevokeGrant', { KeyId, GrantId })));
+  }
+  for (const permission of givenBy('bucket policy')) {
+    const addStatement = (await findResourcePolicy(site, permission.resource)) ?? assert.fail('no bucket');
+    given.use(await addStatement(resourceStatementOf('Allow', request, permission)));
   }
   // A policy needs a statement. Every caller has this permission anyway.
   const statements = [
     { action: 'sts:GetCallerIdentity', resource: '*', context: {} },
-    ...permissions.filter(({ isGrant }) => !isGrant),
+    ...givenBy(undefined),
   ].map(statementOf);
   return await request.send(await (request.isFromOtherAccount ? site.other : site).userWith(statements));
 }
@@ -65,6 +83,16 @@ for (const { operation, when, prepare } of table)
       assert.ok(
         isDenied(request, reply),
         `Not denied without ${JSON.stringify(withheld)}: ${reply.status} ${reply.text}`,
+      );
+      // A bucket policy cannot name this action, and is left out of its check (`sourceVersionTargets`).
+      if (withheld.action === 'lockholm:StateObjectDate') continue;
+      const addStatement = await findResourcePolicy(site, withheld.resource);
+      if (addStatement === undefined) continue;
+      await using _deny = await addStatement(resourceStatementOf('Deny', request, withheld));
+      const denied = await sendWith(request, request.needs);
+      assert.ok(
+        isDenied(request, denied),
+        `Not denied by the resource policy: ${JSON.stringify(withheld)}: ${denied.status} ${denied.text}`,
       );
     }
     const reply = await sendWith(request, request.needs);

@@ -16,6 +16,7 @@ export const RETAINED: Headers = {
   'x-amz-object-lock-mode': 'GOVERNANCE',
   'x-amz-object-lock-retain-until-date': '2099-01-01T00:00:00Z',
 };
+export const LOCKED: Headers = { ...RETAINED, 'x-amz-object-lock-legal-hold': 'ON' };
 /** The original id and date of a version, which a migration or a retrieval from the backup states. */
 export const STATED: Headers = {
   [sourceHeaders.version]: 'null',

@@ -1,4 +1,15 @@
-import { allow, type Permission, type Row, row, TAG, withTag } from '../row.ts';
+import {
+  allow,
+  type Context,
+  OTHER_REGION,
+  ofTagged,
+  type Permission,
+  type Request,
+  type Row,
+  row,
+  TAG,
+  withTag,
+} from '../row.ts';
 import { OTHER_ACCOUNT } from '../site.ts';
 import {
   attachmentOf,
@@ -40,6 +51,16 @@ const changeTags = (name: string): Row =>
     };
   });
 
+/** Returns the request that copies a snapshot from `us-east-1` to the other Region. */
+const copyAcrossRegions = (id: string, ofSource: Context = {}): Request => ({
+  needs: [
+    allow('ec2:CopySnapshot', snapshotArn(id), ofSource),
+    allow('ec2:CopySnapshot', snapshotArn('*', OTHER_REGION), { 'ec2:ParentSnapshot': snapshotArn(id) }),
+  ],
+  send: ({ call }) =>
+    call('ec2:CopySnapshot', { SourceRegion: 'us-east-1', SourceSnapshotId: id }, { region: OTHER_REGION }),
+});
+
 export const ec2Rows: readonly Row[] = [
   row('ec2:CreateVolume', 'with tags, under a KMS key', async (site) => {
     const KmsKeyId = await site.newKey();
@@ -64,7 +85,7 @@ export const ec2Rows: readonly Row[] = [
     return {
       needs: [
         allow('ec2:CreateVolume', volumeArn('*')),
-        allow('ec2:CreateVolume', snapshotArn(id)),
+        allow('ec2:CreateVolume', snapshotArn(id), { ...ofTagged, 'ec2:Encrypted': 'true' }),
         ...toInherit(key),
       ],
       send: ({ call }) => call('ec2:CreateVolume', { AvailabilityZone, SnapshotId: id }),
@@ -75,7 +96,7 @@ export const ec2Rows: readonly Row[] = [
     return {
       needs: [
         allow('ec2:CreateVolume', volumeArn('*')),
-        allow('ec2:CreateVolume', snapshotArn(id)),
+        allow('ec2:CreateVolume', snapshotArn(id), { ...ofTagged, 'ec2:Encrypted': 'true' }),
         ...toMove(key, KmsKeyId),
       ],
       send: ({ call }) =>
@@ -83,10 +104,10 @@ export const ec2Rows: readonly Row[] = [
     };
   }),
   row('ec2:CreateSnapshot', 'with tags', async (site) => {
-    const VolumeId = await site.newVolume();
+    const VolumeId = await site.newVolume(tagged('volume'));
     return {
       needs: [
-        allow('ec2:CreateSnapshot', volumeArn(VolumeId)),
+        allow('ec2:CreateSnapshot', volumeArn(VolumeId), ofTagged),
         ...toCreateWithTags('CreateSnapshot', snapshotArn('*'), { 'ec2:ParentVolume': volumeArn(VolumeId) }),
       ],
       send: ({ call }) => call('ec2:CreateSnapshot', { VolumeId, ...tagged('snapshot') }),
@@ -96,7 +117,7 @@ export const ec2Rows: readonly Row[] = [
     const { id, key } = await newEncryptedSnapshot(site);
     return {
       needs: [
-        allow('ec2:CopySnapshot', snapshotArn(id)),
+        allow('ec2:CopySnapshot', snapshotArn(id), ofTagged),
         ...toCreateWithTags('CopySnapshot', snapshotArn('*'), { 'ec2:ParentSnapshot': snapshotArn(id) }),
         ...toInherit(key),
       ],
@@ -108,7 +129,7 @@ export const ec2Rows: readonly Row[] = [
     const [{ id, key }, KmsKeyId] = [await newEncryptedSnapshot(site), await site.newKey()];
     return {
       needs: [
-        allow('ec2:CopySnapshot', snapshotArn(id)),
+        allow('ec2:CopySnapshot', snapshotArn(id), ofTagged),
         allow('ec2:CopySnapshot', snapshotArn('*'), { 'ec2:ParentSnapshot': snapshotArn(id) }),
         ...toMove(key, KmsKeyId),
       ],
@@ -121,6 +142,13 @@ export const ec2Rows: readonly Row[] = [
         }),
     };
   }),
+  row('ec2:CopySnapshot', 'to another Region', async (site) =>
+    copyAcrossRegions(await site.ebs.upload({}, { Tags: [TAG] }), ofTagged),
+  ),
+  row('ec2:CopySnapshot', 'of a missing snapshot, to another Region', () => ({
+    ...copyAcrossRegions('snap-0123456789abcdef0'),
+    error: 'InvalidSnapshot.NotFound',
+  })),
   row('ec2:AttachVolume', 'under a KMS key', async (site) => {
     const KmsKeyId = await site.newKey();
     const input = attachmentOf(await site.newVolume({ Encrypted: true, KmsKeyId }));

@@ -1,5 +1,5 @@
 import { policyOf } from '../../../../support/any-service.ts';
-import { allow, arnOf, type Row, row, TAG, withTag } from '../row.ts';
+import { allow, arnOf, ofTagged, type Row, row, TAG, withTag } from '../row.ts';
 
 const AssumeRolePolicyDocument = policyOf({
   Effect: 'Allow',
@@ -49,12 +49,13 @@ export const iamRows: readonly Row[] = [
   rename('Group'),
   row('iam:AddRoleToInstanceProfile', 'passes the role', async (site) => {
     const [RoleName, InstanceProfileName] = [site.newName(), site.newName()];
-    await site.must('iam:CreateRole', { RoleName, AssumeRolePolicyDocument });
+    await site.must('iam:CreateRole', { RoleName, AssumeRolePolicyDocument, Tags: [TAG] });
     await site.must('iam:CreateInstanceProfile', { InstanceProfileName });
     return {
       needs: [
         allow('iam:AddRoleToInstanceProfile', arnOf('iam', `instance-profile/${InstanceProfileName}`)),
         allow('iam:PassRole', arnOf('iam', `role/${RoleName}`), {
+          ...ofTagged,
           'iam:PassedToService': 'ec2.amazonaws.com',
         }),
       ],

@@ -53,8 +53,8 @@ export const kmsRows: readonly Row[] = [
     const [from, to] = [await site.newKey(), await site.newKey()];
     return {
       needs: [
-        { ...allow('kms:ReEncryptFrom', from, SOURCE), isGrant: true },
-        { ...allow('kms:ReEncryptTo', to, DESTINATION), isGrant: true },
+        { ...allow('kms:ReEncryptFrom', from, SOURCE), givenBy: 'grant' },
+        { ...allow('kms:ReEncryptTo', to, DESTINATION), givenBy: 'grant' },
       ],
       send: await reEncrypt(site, from, to),
     };

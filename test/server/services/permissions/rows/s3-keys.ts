@@ -9,6 +9,7 @@ import type { Client, Site } from '../site.ts';
 import {
   type Headers,
   LOCKABLE,
+  LOCKED,
   newName,
   newObject,
   newUpload,
@@ -150,6 +151,19 @@ export const s3KeyRows: readonly Row[] = [
       send: ({ credentials }) => postForm(site, credentials, bucket, { key: 'a', tagging, ...under(key) }),
     };
   }),
+  row('s3:PostObject', 'with a lock, under a KMS key', async (site) => {
+    const [key, { bucket, arn }] = [await site.newKey(), await newName(site, LOCKABLE)];
+    const fields = { key: 'a', ...withBody('content', { ...LOCKED, ...under(key) }).headers };
+    return {
+      needs: [
+        allow('s3:PutObject', arn),
+        allow('s3:PutObjectRetention', arn, { 's3:object-lock-mode': 'GOVERNANCE' }),
+        allow('s3:PutObjectLegalHold', arn, { 's3:object-lock-legal-hold': 'ON' }),
+        useOf(key, 'GenerateDataKey', arn),
+      ],
+      send: ({ credentials }) => postForm(site, credentials, bucket, fields),
+    };
+  }),
   row('s3:GetObject', 'under a KMS key', async (site) => {
     const { key, path, arn } = await newEncrypted(site);
     return {
@@ -262,6 +276,20 @@ export const s3KeyRows: readonly Row[] = [
           (name) => allow(`s3:${name}`, arn),
         ),
         allow('s3:PutObject', arn, { [`s3:${KEY_HEADER}`]: next }),
+        allow('s3:PutEncryptionConfiguration', bucketArn),
+        useOf(key, 'Decrypt', arn),
+        useOf(next, 'GenerateDataKey', arn),
+      ],
+      send: (client) => rekey(client, bucket, { 'key-id': next, prefix: 'a' }),
+      isDenied: leavesSomething,
+    };
+  }),
+  row('s3:RekeyObjects', 'that moves an unversioned object to another key', async (site) => {
+    const [{ key, bucket, bucketArn, arn }, next] = [await newEncrypted(site), await site.newKey()];
+    return {
+      needs: [
+        ...toList(bucketArn),
+        ...['RekeyObjects', 'GetObject', 'DeleteObject', 'PutObject'].map((name) => allow(`s3:${name}`, arn)),
         allow('s3:PutEncryptionConfiguration', bucketArn),
         useOf(key, 'Decrypt', arn),
         useOf(next, 'GenerateDataKey', arn),

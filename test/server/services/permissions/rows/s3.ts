@@ -1,10 +1,12 @@
 /** The rows of S3 whose permissions are all S3's own. s3-keys.ts has those that involve KMS. */
 
 import { sourceHeaders } from '../../../../../src/base/aws/migration.ts';
+import { succeeded } from '../../../../support/any-service.ts';
 import { allow, type Permission, type Row, row, withTag } from '../row.ts';
 import {
   type Headers,
   LOCKABLE,
+  LOCKED,
   newName,
   newObject,
   newUpload,
@@ -16,7 +18,6 @@ import {
   withBody,
 } from './buckets.ts';
 
-const LOCKED: Headers = { ...RETAINED, 'x-amz-object-lock-legal-hold': 'ON' };
 const BYPASS: Headers = { 'x-amz-bypass-governance-retention': 'true' };
 const MIGRATED: Headers = { ...STATED, [sourceHeaders.source]: 'aws' };
 const withObjectTag = { 's3:RequestObjectTag/team': 'blue' };
@@ -97,6 +98,18 @@ export const s3Rows: readonly Row[] = [
       send: ({ s3 }) => s3('PUT', to.path, withBody('old', headers)),
     };
   }),
+  row('s3:PutObject', 'of a retrieval of a version that has been tagged since', async (site) => {
+    const [from, to] = [await newObject(site, TAGGED, LOCKABLE), await newName(site)];
+    const headers = { ...STATED, ...(await retrievalOf(site, from, to, { version: from.version })) };
+    return {
+      needs: [
+        allow('s3:PutObject', to.arn),
+        allow('lockholm:StateObjectDate', to.arn),
+        ...['GetObject', 'GetObjectVersion'].map((name) => allow(`s3:${name}`, from.arn, ofTaggedObject)),
+      ],
+      send: ({ s3 }) => s3('PUT', to.path, withBody('old', headers)),
+    };
+  }),
   row('s3:CreateMultipartUpload', 'with tags and a lock', async (site) => {
     const { path, arn } = await newName(site, LOCKABLE);
     return {
@@ -138,8 +151,10 @@ export const s3Rows: readonly Row[] = [
     const [from, to] = [await newObject(site, TAGGED), await newName(site)];
     return {
       needs: [
-        ...on(from.arn, 'GetObject', 'GetObjectTagging'),
-        ...on(to.arn, 'PutObject'),
+        ...['GetObject', 'GetObjectTagging'].map((name) => allow(`s3:${name}`, from.arn, ofTaggedObject)),
+        // The write is checked without tags first, and again when the tags of the source are known.
+        { ...allow('s3:PutObject', to.arn), unless: withObjectTag },
+        allow('s3:PutObject', to.arn, withObjectTag),
         allow('s3:PutObjectTagging', to.arn, withObjectTag),
       ],
       send: ({ s3 }) => s3('PUT', to.path, { headers: { 'x-amz-copy-source': from.path } }),
@@ -154,6 +169,19 @@ export const s3Rows: readonly Row[] = [
         ...on(to.arn, 'PutObject', 'PutObjectTagging'),
       ],
       send: ({ s3 }) => s3('PUT', to.path, { headers: { 'x-amz-copy-source': from.versionPath } }),
+    };
+  }),
+  row('s3:CopyObject', 'from another account', async (site) => {
+    const [from, bucket] = [await newObject(site), site.newName()];
+    succeeded(await site.other.s3('PUT', `/${bucket}`));
+    return {
+      isFromOtherAccount: true,
+      needs: [
+        allow('s3:GetObject', from.arn),
+        { ...allow('s3:GetObject', from.arn), givenBy: 'bucket policy' },
+        allow('s3:PutObject', `arn:aws:s3:::${bucket}/a`),
+      ],
+      send: ({ s3 }) => s3('PUT', `/${bucket}/a`, { headers: { 'x-amz-copy-source': from.path } }),
     };
   }),
   row('s3:UploadPartCopy', 'of a version', async (site) => {
