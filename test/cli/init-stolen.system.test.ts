@@ -301,7 +301,8 @@ for (let round = 0; round < rounds(1); round++)
   });
 
 test('the seal was rotated once, the CA is not listed as stolen, and the tenant stays suspended', async () => {
-  const { SealState, Backup } = await callOperator(data, 'GetStatus', {});
+  const { SealState, Backup, Theft } = await callOperator(data, 'GetStatus', {});
+  assert.ok(Date.parse(read('safe/theft-reported').trim()) <= Date.parse(Theft?.Reported ?? ''));
   assert.equal(SealState.Generation, 2);
   assert.doesNotMatch(await run('custody report'), /- certificate authority/);
   assert.ok(Backup.SuspendedAccounts.includes(TENANT));

@@ -60,6 +60,23 @@ test('account secure --json lists the keys that each of its calls deleted', asyn
   assert.deepEqual(JSON.parse((await run(...SECURE, '--json')).stdout), { ...result, Deleted: keys });
 });
 
+test('account secure names who needs a new credential, even if a later step fails', async (t) => {
+  const Deleted = [
+    { AccessKeyId: 'OLD', WasActive: true, UserName: 'local' },
+    { AccessKeyId: 'A', WasActive: true, UserName: 'app' },
+    { AccessKeyId: 'B', WasActive: true, ProxyArn: 'arn:aws:xks:us-east-1:111122223333:proxy/aws' },
+  ];
+  const result = { IsSecured: false, Rights: [], RightsDigest: 'none', KeysToRotate: [], Deleted };
+  // The script has no answer to the call that creates a key for the local profile.
+  const { run, write } = scriptServer(t, registerAccount, { SecureAccount: result });
+  write('credentials', CREDENTIALS);
+  for (const flags of [[], ['--json']]) {
+    const { code, stdout, stderr } = await run(...SECURE, ...flags);
+    assert.equal(code, 1);
+    assert.match(flags.length > 0 ? stderr : stdout, /User local needs.*User app needs.*Proxy aws needs/s);
+  }
+});
+
 test('a tenant cannot declare the jurisdiction of a provider without naming one', async (t) => {
   const { run } = scriptServer(t, registerCustody);
   for (const provider of [[], ['--provider', OWN_HARDWARE]])

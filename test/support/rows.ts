@@ -27,3 +27,6 @@ export async function damageRow(
   await store.commit({ put: [{ ...row, version: row.version + 1 }] });
   rows.clearCache();
 }
+
+/** Returns the members of an account's row that make it secured at `time`, after a theft. */
+export const securedAt = (time: number) => ({ secured: time, stolenCredentialsDeleted: time });

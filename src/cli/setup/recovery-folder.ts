@@ -6,7 +6,7 @@
  * `lockholm init` copies these files to the folder, `lockholm doctor` compares the copies, and `lockholm init
  * --restore` puts them back.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { providerName } from '../../base/aws/issuers.ts';
 import { findUntrustedPart } from '../../base/files/trusted-path.ts';
@@ -21,8 +21,19 @@ export const SETTINGS_COPY = DEFAULT_FILE;
 /** The name under which `init --restore --stolen` keeps the earlier credentials file. */
 export const STOLEN_CREDENTIALS = 'credentials.stolen';
 
-/** Whether a folder is the recovery folder of a server that was replaced after a compromise. */
-export const showsTheft = (folder: string): boolean => existsSync(join(folder, STOLEN_CREDENTIALS));
+/** The file in which `init --restore --stolen` saves when the theft was reported, in ISO 8601. */
+export const THEFT_TIME = 'theft-reported';
+
+/**
+ * Returns when the latest theft that a recovery folder shows was reported, in milliseconds since the epoch, or
+ * undefined if it shows none. If the folder shows a theft but not its time, the result is 0. If the time is
+ * damaged, the result is infinite, so that every backup counts as earlier.
+ */
+export function findKnownTheft(folder: string): number | undefined {
+  const path = join(folder, THEFT_TIME);
+  if (existsSync(path)) return Date.parse(readFileSync(path, 'utf8').trim()) || Infinity;
+  return existsSync(join(folder, STOLEN_CREDENTIALS)) ? 0 : undefined;
+}
 
 /**
  * Returns the file name for the copy of a machine's configuration. A tenant's HSM hosts can share one

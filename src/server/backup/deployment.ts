@@ -32,7 +32,7 @@ export interface BackupDeployment {
    * Records recovery mode, so that `isHeld` returns true. A single server writes a file
    * (stored-recovery-mode.ts). Nodes store that state in their database instead.
    */
-  hold(data: string, time: number): void;
+  hold(data: string, time: number, backup: string | null): void;
   /** Whether a failover has lost the recovery point with this hash, and that loss was recorded. */
   isRecordedLoss(rows: Rows, hash: string): Promise<boolean>;
   /** Returns the repository that the leader last reported, and when, in milliseconds since the epoch. */

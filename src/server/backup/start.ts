@@ -339,7 +339,7 @@ function hold(
   // A server that is replaced while it runs was up to date until now.
   const wasCurrent = isStarted && reason instanceof ReplacedError;
   try {
-    deployment.hold(settings.data, wasCurrent ? clock.now() : audit.lastTimeFound);
+    deployment.hold(settings.data, wasCurrent ? clock.now() : audit.lastTimeFound, settings.backup);
   } catch (error) {
     log.error('recovery mode could not be stored', { error });
   }

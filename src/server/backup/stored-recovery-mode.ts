@@ -11,8 +11,11 @@ import { randomUUID } from '../../base/crypto/random.ts';
 import { pendingRestorePath, recoveryModePath } from '../../base/files/data-files.ts';
 import { replaceFileDurably, syncFolderNow } from '../../base/files/durable-file.ts';
 import { canonicalJson } from '../../base/text/canonical-json.ts';
+import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { BackupError } from './errors.ts';
 import { recoveringPath } from './replace-data.ts';
+import { folderRepository } from './repository/folder.ts';
+import { predatesTheft } from './restore/later-theft.ts';
 import type { PendingRestore } from './restore/pending-restore.ts';
 
 /** How long to wait for the comparison with the repository. */
@@ -23,12 +26,13 @@ export const isHeld = (data: string): boolean => existsSync(recoveryModePath(dat
 
 /**
  * Writes the file that keeps the server in recovery mode. `time` is the time of the server's state, in
- * milliseconds since the epoch. The function is synchronous, because the caller exits at once.
+ * milliseconds since the epoch, and `backup` is the location of the repository that is ahead of it. The
+ * function is synchronous, because the caller exits at once.
  */
-export function storeRecoveryMode(data: string, time: number): void {
+export function storeRecoveryMode(data: string, time: number, backup: string | null): void {
   if (isHeld(data)) return;
   try {
-    writeFileSync(recoveryModePath(data), `${time}\n`, { mode: 0o600, flush: true });
+    writeFileSync(recoveryModePath(data), `${time}\n${backup ?? ''}`, { mode: 0o600, flush: true });
   } finally {
     // A full disk leaves an empty file, which has the same effect.
     syncFolderNow(data);
@@ -54,10 +58,14 @@ export async function refuseInRecoveryMode(comparison: Promise<unknown> | undefi
 
 /**
  * Makes the next API process treat the data as restored to an earlier time, so that it suspends all accounts.
+ * If a repository in a folder records a theft that the data does not, the promotion records it again.
  */
 export async function acceptRolledBackData(data: string): Promise<void> {
   // The file is empty if the disk was full.
-  const time = Number(await readFile(recoveryModePath(data), 'utf8')) || 0;
+  const [firstLine, ...rest] = (await readFile(recoveryModePath(data), 'utf8')).split('\n');
+  const [time, backup] = [Number(firstLine) || 0, rest.join('\n')];
+  const isFolder = backup !== '' && !isBucketUrl(backup);
+  const isBeforeTheft = isFolder && (await predatesTheft(folderRepository(backup), data, { at: time }));
   const pending: PendingRestore = {
     format: 2,
     id: randomUUID(),
@@ -69,6 +77,7 @@ export async function acceptRolledBackData(data: string): Promise<void> {
     path: '',
     time,
     newestPoint: null,
+    ...(isBeforeTheft && { predatesTheft: true }),
   };
   // An interrupted attempt to roll forward may have left a copy of the keys.
   await rm(recoveringPath(data), { recursive: true, force: true });

@@ -14,7 +14,9 @@ import { BackupError } from '../backup/errors.ts';
 import { progressTable } from '../backup/nodes/records.ts';
 import type { Archive } from '../backup/repository/archive.ts';
 import type { RecoveryPoint } from '../backup/repository/recovery-point.ts';
+import { findNewestTheft, lacksTheft } from '../backup/restore/later-theft.ts';
 import type { PendingRestore } from '../backup/restore/pending-restore.ts';
+import type { Theft } from '../platform/auth/theft.ts';
 import { closeGate, enterGate, type InsideGate } from '../platform/database/postgres/gate.ts';
 import { recordRestore, resetChangeFeed } from '../platform/database/postgres/loader.ts';
 import { sharedSettingsTable } from '../settings/shared-row.ts';
@@ -36,8 +38,11 @@ export async function applyRecoveryChoice(
   parts: ReconcilerParts,
 ): Promise<void> {
   const newest = choice.way === 'forward' ? await findNewest(parts, true) : undefined;
+  const theft = choice.way === 'keep' ? await findTheftInRepository(parts) : undefined;
   try {
-    const pending = await enterGate(parts.database, (inside) => markRestored(choice, inside, newest, parts));
+    const pending = await enterGate(parts.database, (inside) =>
+      markRestored(choice, inside, { newest, theft }, parts),
+    );
     await replaceFileDurably(pendingRestorePath(data), `${canonicalJson(pending)}\n`, 0o600);
   } catch (error) {
     if (error instanceof BackupError) await rm(recoveryChoicePath(data));
@@ -63,10 +68,19 @@ export const openForRestore = (
     return undefined;
   });
 
+/** Returns the latest theft that the repository records. An outage must not prevent keeping the database. */
+async function findTheftInRepository(parts: ReconcilerParts): Promise<Theft | undefined> {
+  const isAvailable = (await findNewest(parts, false)) !== undefined;
+  return isAvailable && parts.repository ? findNewestTheft(parts.repository.files) : undefined;
+}
+
 async function markRestored(
   { id, way }: RecoveryChoice,
   inside: InsideGate,
-  newest: Archive<RecoveryPoint> | undefined,
+  {
+    newest,
+    theft,
+  }: { readonly newest: Archive<RecoveryPoint> | undefined; readonly theft: Theft | undefined },
   parts: ReconcilerParts,
 ): Promise<PendingRestore> {
   const state = await readStoredState(inside, parts.postgres, parts.engine);
@@ -78,6 +92,7 @@ async function markRestored(
   if (inside.head.isOpen && (await readLiveNodes(inside, parts.clock.now())).length > 0)
     throw new BackupError('target', 'the database has running nodes: stop them all, and wait ten seconds');
   const point = way === 'forward' ? await rollForward(state, newest, parts) : undefined;
+  const isBeforeTheft = await lacksTheft(state.rows, theft);
   const own = BigInt(inside.head.position);
   const rolled = BigInt(point?.summary.position ?? 0);
   // The repository may lack revocations that were acknowledged while it was unavailable. If a node has seen
@@ -107,6 +122,7 @@ async function markRestored(
     path: parts.repository?.path ?? '',
     time: point?.summary.time ?? state.journal.lastTime,
     newestPoint: (isUpToDate && point?.hash) || null,
+    ...(isBeforeTheft && { predatesTheft: true }),
   };
 }
 

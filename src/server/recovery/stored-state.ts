@@ -26,6 +26,7 @@ import { readPendingGap } from './pending-gap.ts';
 
 export interface StoredState extends StoredHistory {
   readonly inside: InsideGate;
+  readonly rows: Pick<Rows, 'get'>;
   readonly parts: LogParts;
   readonly source: SealedSource;
   readonly restore: RestoreRecord | undefined;
@@ -80,6 +81,7 @@ export async function readStoredState(
   const parts = { store, authenticator };
   return {
     inside,
+    rows,
     parts,
     source: { authenticator, domain: { inForce: await engine.call('describeDomain', {}) } },
     log: (await getIdentity(rows))?.log,

@@ -238,7 +238,7 @@ function bind(t: TestContext, data: string, backup: string | null, apiProcess: o
 test('a server refuses a repository in its data folder, and a server in recovery mode does not start without a repository', async (t) => {
   const data = await temporaryFolder(t);
   await assert.rejects(bind(t, data, join(data, 'repo')), /is in the data folder/);
-  storeRecoveryMode(data, 1);
+  storeRecoveryMode(data, 1, null);
   await assert.rejects((await bind(t, data, null)).start(), /was found behind/);
 });
 

@@ -178,7 +178,7 @@ test('a recovery resumes after an outage, and an impossible one is dropped witho
 
 test('recovery mode survives a power cut, and keeps the time of the state that was found first', async (t) => {
   const { folder, cutPower } = await createVolatileFolder(t);
-  for (const time of [1000, 2000]) storeRecoveryMode(folder, time);
+  for (const time of [1000, 2000]) storeRecoveryMode(folder, time, null);
   assert.ok(isHeld(cutPower()));
   await acceptRolledBackData(folder);
   assert.equal((await readPendingRestore(folder))?.time, 1000);

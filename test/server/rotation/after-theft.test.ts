@@ -14,8 +14,14 @@ import {
   Suspension,
 } from '../../../src/server/backup/restore/suspension.ts';
 import { announceRootRecipient } from '../../../src/server/operator/accounts/announce-root-recipient.ts';
+import { accessKeyTable } from '../../../src/server/platform/auth/access-keys.ts';
 import { accountTable } from '../../../src/server/platform/auth/accounts.ts';
-import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
+import { checkCredential } from '../../../src/server/platform/auth/revocation.ts';
+import {
+  findUnsecuredAccounts,
+  recordStolenSealEnded,
+  reportTheft,
+} from '../../../src/server/platform/auth/theft.ts';
 import { isConflict } from '../../../src/server/platform/database/conflict.ts';
 import { RowError, type RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
 import { ClockGuard } from '../../../src/server/platform/jobs/clock-guard.ts';
@@ -29,7 +35,7 @@ import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { newCall } from '../../support/calls.ts';
 import { ACCOUNT, root } from '../../support/kms.ts';
 import { localEngine } from '../../support/local-engine.ts';
-import { damageRow, overwriteRow } from '../../support/rows.ts';
+import { damageRow, overwriteRow, securedAt } from '../../support/rows.ts';
 import { ignore } from '../backup/in-memory.ts';
 import { temporaryDatabase, temporaryRows } from '../platform/database/temporary.ts';
 
@@ -41,7 +47,11 @@ const settings = loadSettings({ flags: { signIn: issuer, signInClient: 'lockholm
 /** The theft is reported at time 2, and the rotation is at time 3. No call may change anything. */
 async function setUp(t: TestContext, secured?: number) {
   const rows = await temporaryRows(t);
-  await overwriteRow(rows, 'account', account, { id: account, created: 1, secured });
+  await overwriteRow(rows, 'account', account, {
+    id: account,
+    created: 1,
+    ...(secured && securedAt(secured)),
+  });
   await overwriteRow(rows, 'access-key', 'key', { account, type: 'Root', status: 'Active', created: 5 });
   await rows.commit(await reportTheft(rows, 2));
   if (secured !== undefined) await recordStolenSealEnded(rows, async () => ({ rotated: 3 }));
@@ -123,13 +133,61 @@ test('the owner can keep the role of its administrators, and is told no step tha
   assert.equal((await secure({ KeepRights: RightsDigest })).IsSecured, true);
 });
 
+/** The row of the account has a securing without a deletion, and `count` stolen access keys are left. */
+async function securedWithoutDeletion(t: TestContext, count: number) {
+  const rows = await temporaryRows(t);
+  await overwriteRow(rows, 'account', account, { id: account, created: 1, secured: 5, sessionsSince: 5 });
+  await rows.commit(await reportTheft(rows, 2));
+  await recordStolenSealEnded(rows, async () => ({ rotated: 3 }));
+  const key = { account, type: 'Root', status: 'Active', created: 4 };
+  await overwriteRow(rows, 'access-key', 'recovery', { ...key, operatorCredential: 'recovery' });
+  await overwriteRow(rows, 'access-key', 'used', key);
+  for (let i = 1; i < count; i++)
+    await overwriteRow(rows, 'access-key', `stolen-${i}`, { ...key, status: 'Inactive', created: 1 });
+  const guard = new ClockGuard({ rows, lastTime: () => 0 });
+  const parts = { rows, engine: localEngine(), clock: Date, guard, live: { current: settings } };
+  const call = {
+    ...newCall({ account, caller: { ...root(account), accessKeyId: 'recovery' } }),
+    commit: async (each: RowsChange) => void (await rows.commit(each)),
+  };
+  const secure = async (input: object) =>
+    (await secureAccount.bind(parts, '').run(input, call, () => undefined)) as SecureAccountResponse;
+  return { rows, call, secure };
+}
+
+test('a securing that has deleted no credentials does not count, and the owner can repeat it', async (t) => {
+  const { rows, secure } = await securedWithoutDeletion(t, 2);
+  const isUnsecured = async () => {
+    const { value } = (await rows.get(accountTable, account)) ?? assert.fail();
+    return (await findUnsecuredAccounts(rows, [value])).ids.has(account);
+  };
+  assert.ok(await isUnsecured());
+  // An owner who no longer has a recovery key must be able to commit `CreateRecoveryKey`.
+  const caller = { ...root(account), accessKeyId: 'used' };
+  await checkCredential({ rows, sessionKeys: () => assert.fail(), isDev: false }, caller, []);
+  const { Deleted, RightsDigest } = await secure({});
+  assert.equal(Deleted.length, 2);
+  assert.equal(await rows.get(accessKeyTable, 'stolen-1'), undefined);
+  assert.ok(await isUnsecured());
+  await secure({ KeepRights: RightsDigest });
+  assert.ok(!(await isUnsecured()));
+});
+
+test('the audit event lists a bounded number of deleted credentials, the active ones first', async (t) => {
+  const { call, secure } = await securedWithoutDeletion(t, 301);
+  await secure({});
+  const { deleted, deletedCredentials: listed } = call.record.responseElements ?? {};
+  assert.ok(Array.isArray(listed));
+  assert.deepEqual([deleted, listed.length, listed[0]], [301, 300, { accessKeyId: 'used', wasActive: true }]);
+});
+
 async function suspendedAccount(t: TestContext, secured?: number, restored: Partial<RestoreRecord> = {}) {
   const { store, rows } = await temporaryDatabase(t);
   await overwriteRow(rows, 'account', account, {
     id: account,
     name: 'shop',
     created: 1,
-    secured,
+    ...(secured && securedAt(secured)),
     suspendedBy: 'restore',
   });
   await overwriteRow(rows, restoreTable.name, RESTORE_ROW, {

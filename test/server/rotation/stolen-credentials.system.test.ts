@@ -1,11 +1,14 @@
 /** After a theft, no call and no restore makes a stolen credential valid again. The tests run in order. */
 
 import assert from 'node:assert/strict';
-import { copyFile, readFile, writeFile } from 'node:fs/promises';
+import { copyFile, cp, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
+import { databasePath } from '../../../src/base/files/data-files.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import { initRepository } from '../../../src/server/backup/repository/folder.ts';
+import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
+import { predatesTheft } from '../../../src/server/backup/restore/later-theft.ts';
 import { credentialsSection } from '../../../src/server/operator/accounts/aws-files.ts';
 import { credentialsIn, element, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
@@ -49,6 +52,9 @@ await writeFile(path('credentials'), `\n${leaverProfile}`, { flag: 'a' });
 succeeded(await call('xks:CreateProxy', { Name: 'aws' }));
 const ofProxy = JSON.parse(succeeded(await call('xks:CreateProxyCredential', { Name: 'aws' }))).AccessKeyId;
 const beforeTheft = await site.saved();
+await site.server().stop();
+await cp(data, path('snapshot'), { recursive: true });
+await site.use('data');
 await callOperator(data, 'RotateSeal', { Stolen: true });
 await awaitRotation(data, 2);
 // The attacker adds a key after the rotation, and hides it until the account is secured.
@@ -90,10 +96,35 @@ test('the credential of an XKS proxy is deleted, and the printed step replaces i
   assert.doesNotMatch(await run(0, 'custody', 'report', '--data', data), /: The thief/);
 });
 
-test('a rollback to before the theft can be read with a new access key, but not resumed', async () => {
+test('a restore of a backup that records only an earlier theft is not up to date', async () => {
   await site.saved();
-  const [restored, at] = [path('restored'), new Date(beforeTheft).toISOString()];
+  const { Reported } = (await callOperator(data, 'GetStatus', {})).Theft ?? assert.fail();
   await site.server().stop();
+  await mkdir(path('safe'));
+  await copyFile(path('seal'), path('safe/seal'));
+  await writeFile(path('safe/credentials.stolen'), '');
+  const restore = async (name: string, reported: string) => {
+    await writeFile(path('safe/theft-reported'), `${reported}\n`);
+    return run(0, 'backup', 'restore', path('repo'), '--data', path(name), '--seal', path('safe/seal'));
+  };
+  assert.match(await restore('same', Reported), /promote --up-to-date/);
+  const printed = await restore('earlier', new Date(Date.parse(Reported) + 1).toISOString());
+  assert.match(printed, /before a reported theft/);
+  assert.doesNotMatch(printed, /promote --up-to-date/);
+});
+
+test('a record of a theft that cannot be decoded counts as missing, and fails no restore', async () => {
+  const check = () => predatesTheft(folderRepository(path('repo')), path('same'), { at: Date.now() });
+  assert.equal(await check(), false);
+  {
+    using db = new DatabaseSync(databasePath(path('same')));
+    db.exec(`UPDATE row SET content = x'ff' WHERE id = 'theft'`);
+  }
+  assert.equal(await check(), true);
+});
+
+test('a rollback to before the theft can be read with a new access key, but not resumed', async () => {
+  const [restored, at] = [path('restored'), new Date(beforeTheft).toISOString()];
   await copyFile(path('seal.generation-1'), path('seal'));
   const flags = ['--data', restored, '--seal', path('seal'), '--at', at];
   assert.match(await run(0, 'backup', 'restore', path('repo'), ...flags), /before a reported theft/);
@@ -108,4 +139,16 @@ test('a rollback to before the theft can be read with a new access key, but not 
   assert.doesNotMatch(promoted, /account resume/);
   const refusal = await run(1, 'account', 'resume', FIRST_ACCOUNT, '--yes', '--data', restored);
   assert.match(refusal, /a compromise is recorded/);
+});
+
+test('a disk that was rolled back to before the theft cannot be resumed after recover --keep', async () => {
+  await site.server().stop();
+  await rm(data, { recursive: true });
+  await rename(path('snapshot'), data);
+  await assert.rejects(site.start('data'), /run lockholm recover --keep/);
+  await run(0, 'recover', '--keep', '--yes', '--data', data);
+  await initRepository(path('after-keep'), 'after-keep');
+  await site.use('data', 'after-keep');
+  const { UnsecuredAccounts } = await callOperator(data, 'PromoteServer', { UpToDate: false });
+  assert.deepEqual(UnsecuredAccounts, [FIRST_ACCOUNT]);
 });

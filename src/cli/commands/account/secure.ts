@@ -71,21 +71,18 @@ export function registerSecure(account: Command): void {
       'are deleted, but the account is not secured yet. Run the command again to continue.',
     );
     const api = new ApiClient(profile, options);
-    const renewed = await renewProfiles(api, profile, first.Deleted, options);
+    await replaceCredentials(api, profile, first.Deleted, options);
     const failures = await rotateKeys(profile, first.KeysToRotate);
     // The digest confirms that the owner has reviewed the listed permissions. An empty list needs no review.
     const KeepRights = first.Rights.length === 0 ? first.RightsDigest : options.keepRights;
     const last = await api.call(model, 'SecureAccount', { KeepRights });
+    await replaceCredentials(api, profile, last.Deleted, options);
     const Deleted = [...first.Deleted, ...last.Deleted];
     if (!last.IsSecured || failures.length > 0) process.exitCode = EXIT_UNFINISHED;
     if (options.json) return printJson({ ...last, Deleted });
     const rotated = first.KeysToRotate.length - failures.length;
     const lines = [
       `Credentials deleted: ${Deleted.length}. KMS keys rotated: ${rotated}.`,
-      ...replacementLines(
-        Deleted.filter((each) => !renewed.has(each)),
-        options,
-      ),
       ...failures,
       ...(last.IsSecured
         ? [
@@ -223,26 +220,41 @@ async function fetchRecoveryKey(api: ApiClient, options: Options): Promise<Profi
 }
 
 /**
- * Replaces the deleted access keys in the profiles on this machine, and returns the replaced keys. A key that
+ * Replaces the deleted access keys in the profiles on this machine, and prints who else needs a new
+ * credential. It prints that at once, and even if it fails, because a repeated run cannot list credentials
+ * that are already deleted.
+ */
+async function replaceCredentials(
+  api: ApiClient,
+  profile: Profile,
+  deleted: readonly model.DeletedCredential[],
+  options: Options,
+): Promise<void> {
+  const remaining = new Set(deleted);
+  try {
+    for (const each of deleted) if (await renewProfiles(api, profile, each, options)) remaining.delete(each);
+  } finally {
+    for (const line of replacementLines([...remaining], options))
+      (options.json ? printNotice : print)(printable(line));
+  }
+}
+
+/**
+ * Replaces a deleted access key in the profiles on this machine, and returns whether any had it. A key that
  * was inactive is not replaced, because that would restore access that the owner had revoked.
  */
 async function renewProfiles(
   api: ApiClient,
   { credentials }: Profile,
-  deleted: readonly model.DeletedCredential[],
+  { AccessKeyId, WasActive, UserName, ProxyArn }: model.DeletedCredential,
   options: Options,
-): Promise<ReadonlySet<model.DeletedCredential>> {
-  const renewed = new Set<model.DeletedCredential>();
-  for (const each of deleted) {
-    const { AccessKeyId, WasActive, UserName, ProxyArn } = each;
-    if (!WasActive || ProxyArn !== undefined) continue;
-    const { files } = await findFiles(options, AccessKeyId);
-    if (files.length === 0) continue;
-    const key = UserName === undefined ? credentials : await createUserKey(api, UserName);
-    await replaceKey(files, AccessKeyId, key);
-    renewed.add(each);
-  }
-  return renewed;
+): Promise<boolean> {
+  if (!WasActive || ProxyArn !== undefined) return false;
+  const { files } = await findFiles(options, AccessKeyId);
+  if (files.length === 0) return false;
+  const key = UserName === undefined ? credentials : await createUserKey(api, UserName);
+  await replaceKey(files, AccessKeyId, key);
+  return true;
 }
 
 async function createUserKey(api: ApiClient, UserName: string): Promise<ProfileKey> {

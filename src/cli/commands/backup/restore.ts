@@ -19,7 +19,7 @@ import { addStoreOptions } from '../../client/database.ts';
 import { filesBeside, findInstalledFile } from '../../installation/layout.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import { findSettingsFile, SYSTEM_FILE } from '../../installation/settings-file.ts';
-import { showsTheft } from '../../setup/recovery-folder.ts';
+import { findKnownTheft } from '../../setup/recovery-folder.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
@@ -108,7 +108,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       backup: client?.url ?? resolve(folder),
       repository,
       isCopy: !isBucketUrl(folder) && (client !== undefined || isOffSiteRun(folder)),
-      isTheftKnown: seal !== undefined && showsTheft(dirname(seal)),
+      knownTheft: seal === undefined ? undefined : findKnownTheft(dirname(seal)),
       data,
       tables,
       at,

@@ -32,7 +32,7 @@ import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { setMachines } from '../../installation/machine-settings.ts';
 import { describeUnusableCertificates } from '../../setup/certificates.ts';
 import type { Answers } from '../../setup/questions.ts';
-import { SEAL_COPY, SETTINGS_COPY, showsTheft } from '../../setup/recovery-folder.ts';
+import { findKnownTheft, SEAL_COPY, SETTINGS_COPY } from '../../setup/recovery-folder.ts';
 import { findServiceUser, giveToService } from '../../setup/service.ts';
 import {
   createRepository,
@@ -130,7 +130,9 @@ export async function restoreServer(
   else if (source === 'backup')
     await restoreData(plan, options, checkOfSeal(plan.readable, options.findShares)).catch(
       (error: unknown) => {
-        throw isWrongSeal(error) && showsTheft(recovery) ? needsStolenSeal(recovery, error) : error;
+        throw isWrongSeal(error) && findKnownTheft(recovery) !== undefined
+          ? needsStolenSeal(recovery, error)
+          : error;
       },
     );
   await runSteps(machineSteps(plan), options.isDryRun);
@@ -210,7 +212,7 @@ export async function restoreData(
       repository,
       isCopy: copy !== undefined,
       isStolen,
-      isTheftKnown: showsTheft(recovery),
+      knownTheft: findKnownTheft(recovery),
       data,
       at,
       tables: allTables,

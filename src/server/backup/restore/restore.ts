@@ -114,8 +114,11 @@ export interface RestoreOptions {
   readonly isRecovery?: true;
   /** Makes the first start record that the original server was stolen, and create a new local CA. */
   readonly isStolen?: boolean;
-  /** Whether the operator's files show that a theft was reported, which the backup may have no record of. */
-  readonly isTheftKnown?: boolean;
+  /**
+   * When the latest theft that the operator's files show was reported, in milliseconds since the epoch. The
+   * backup may have no record of it.
+   */
+  readonly knownTheft?: number | undefined;
   /** Waits for the content that a running server is still copying, instead of reporting it as missing. */
   readonly waitsForContent?: true;
   /** Called before the long work, with the time that will be restored and the losses known so far. */

@@ -104,6 +104,9 @@ async function checkConsoleKey(rows: Rows, rowId: string): Promise<RowsChange> {
 async function isReservedForOwner(rows: Rows, caller: Caller, account: Account) {
   const theft = await getTheft(rows);
   if (theft === undefined || isSecured(theft, account)) return false;
-  if ((account.sessionsSince ?? 0) < stolenBefore(theft)) return false;
+  // The lock lasts from the owner's first call until the confirmation. An account whose confirmation does not
+  // count is not locked, because its owner may need another root access key to get a recovery key.
+  const { sessionsSince = 0, secured = 0 } = account;
+  if (sessionsSince < stolenBefore(theft) || secured >= stolenBefore(theft)) return false;
   return !(await derivesFromRecoveryKey(rows, theft, account.id, caller));
 }

@@ -42,7 +42,7 @@ export interface Theft {
   readonly authority?: string;
 }
 
-type AccountTimes = Pick<Account, 'created' | 'secured'>;
+type AccountTimes = Pick<Account, 'created' | 'secured' | 'stolenCredentialsDeleted'>;
 
 const theftTable = settingTable.as<Theft>();
 const ROW_ID = 'theft';
@@ -89,13 +89,18 @@ export const stolenBefore = ({ rotated = Infinity }: Theft): number => rotated;
 
 /**
  * Returns the time until which the attacker can act in the account. It is infinite until the account is
- * secured.
+ * secured. A securing counts only if the account also records the deletion of the stolen credentials.
  */
-export function accessEnded(theft: Theft, { created, secured = 0 }: AccountTimes): number {
+export function accessEnded(theft: Theft, account: AccountTimes): number {
+  const { created, secured = 0 } = account;
   const rotated = stolenBefore(theft);
   if (created >= rotated) return rotated;
-  return secured >= rotated ? secured : Infinity;
+  return secured >= rotated && hasDeletedStolenCredentials(theft, account) ? secured : Infinity;
 }
+
+/** Whether the owner has deleted the account's stolen credentials since the rotation. */
+export const hasDeletedStolenCredentials = (theft: Theft, account: AccountTimes): boolean =>
+  (account.stolenCredentialsDeleted ?? 0) >= stolenBefore(theft);
 
 /** Whether the attacker has lost access to the account. */
 export const isSecured = (theft: Theft, account: AccountTimes): boolean =>

@@ -20,6 +20,7 @@ import {
   SEAL_COPY,
   SETTINGS_COPY,
   STOLEN_CREDENTIALS,
+  THEFT_TIME,
 } from '../../../setup/recovery-folder.ts';
 import { clientLines, ensureFile, PRIVATE, readServiceFile } from '../../../setup/steps.ts';
 import type { RestorePlan } from '../restore-plan.ts';
@@ -32,6 +33,10 @@ async function keepCopy(path: string, content: Buffer): Promise<void> {
     if (!existsSync(free) || content.equals(await readFile(free))) return ensureFile(free, content, PRIVATE);
   }
 }
+
+/** Saves when the theft was reported, so that a later restore can tell whether its backup has the record. */
+export const saveTheftTime = ({ recovery }: RestorePlan, reported: string): Promise<void> =>
+  replaceFileDurably(join(recovery, THEFT_TIME), `${reported}\n`, PRIVATE);
 
 /** Copies the new seal to the recovery folder, and moves the earlier seals there from the server's disk. */
 export async function saveSeals({ recovery, settings }: RestorePlan): Promise<void> {

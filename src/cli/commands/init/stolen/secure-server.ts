@@ -24,7 +24,7 @@ import {
 import { waitForRenewal } from '../../seal/renewal.ts';
 import { waitUntilServing } from '../../seal/rotate.ts';
 import type { RestorePlan } from '../restore-plan.ts';
-import { replaceProfiles, saveSeals, saveSettings } from './recovery-update.ts';
+import { replaceProfiles, saveSeals, saveSettings, saveTheftTime } from './recovery-update.ts';
 
 /** The restore has stopped at a step that needs a person. */
 export interface Pause {
@@ -111,6 +111,7 @@ export async function secureServer(
 
   await runStep('recovery', recovery, async () => {
     await prepareRecoveryFolder(plan);
+    await saveTheftTime(plan, Theft.Reported);
     if (settings.keyHost === null) await saveSeals(plan);
     await saveSettings(plan);
   });

@@ -19,9 +19,9 @@ import { accountTable } from '../../../platform/auth/accounts.ts';
 import { issueRootKeyCommand, secureWithIssuedKeyCommands } from '../../../platform/auth/root-key-steps.ts';
 import {
   getTheft,
+  hasDeletedStolenCredentials,
   isRecoveryKey,
   isSecured,
-  stolenBefore,
   type Theft,
 } from '../../../platform/auth/theft.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
@@ -41,7 +41,7 @@ import {
   findExternalPermissions,
   findUnconfirmedRecipient,
 } from './external-permissions.ts';
-import { planDeletion } from './stolen-credentials.ts';
+import { describeForAudit, planDeletion } from './stolen-credentials.ts';
 import { canRotateStolenMaterial } from './stolen-keys.ts';
 
 const operation = operationsOf<typeof model, Pick<Parts, 'rows' | 'engine' | 'clock' | 'guard' | 'live'>>();
@@ -129,12 +129,22 @@ export const secureAccount = operation('SecureAccount', {
     const RightsDigest = digestOfPermissions(rights);
     const partners = await findStolenPartners(rows, theft, account, rights);
     const isShutOut = deleted.length === 0 && partners.every((id) => id === undefined);
-    // True if an earlier call has already ended the sessions from before the theft.
-    const hasBegun = (stored.value.sessionsSince ?? 0) >= stolenBefore(theft);
+    // True if an earlier call has already deleted the credentials, and ended the sessions.
+    const hasBegun = hasDeletedStolenCredentials(theft, stored.value);
     const IsSecured = hasBegun && isShutOut && KeepRights === RightsDigest;
     const now = clock.now();
-    const updated = { ...stored.value, sessionsSince: now, ...(IsSecured && { secured: now }) };
-    call.record.responseElements = { isSecured: IsSecured, deleted: deleted.length };
+    const { secured: _earlier, ...unconfirmed } = stored.value;
+    const updated = {
+      ...unconfirmed,
+      sessionsSince: now,
+      stolenCredentialsDeleted: now,
+      ...(IsSecured && { secured: now }),
+    };
+    call.record.responseElements = {
+      isSecured: IsSecured,
+      deleted: deleted.length,
+      deletedCredentials: describeForAudit(deleted),
+    };
     await call.commit(joinChanges(accountTable.update(stored, updated), change));
     const Rights = rights.map((right, index) => describePermission(right, partners[index]));
     return { IsSecured, Deleted: deleted, Rights, RightsDigest, KeysToRotate };

@@ -7,6 +7,7 @@
  */
 
 import type { DeletedCredential } from '../../../../base/aws/shapes/lockholm.ts';
+import type { JsonObject } from '../../../../base/text/json.ts';
 import type { AccessKey } from '../../../platform/auth/access-keys.ts';
 import type { Account } from '../../../platform/auth/accounts.ts';
 import { accessKeyDeletion } from '../../../platform/auth/directory/access-key-deletion.ts';
@@ -60,3 +61,18 @@ async function describeKey(rows: Rows, { id, value }: Stored<AccessKey>): Promis
     ...(user && { UserName: user.value.name }),
   };
 }
+
+/** How many credentials an audit event lists. An event omits `responseElements` of more than 100 KiB. */
+const MAX_RECORDED = 300;
+
+/** Lists deleted credentials for the audit event. The active ones are first, because they must be replaced. */
+export const describeForAudit = (deleted: readonly DeletedCredential[]): readonly JsonObject[] =>
+  deleted
+    .toSorted((a, b) => Number(b.WasActive) - Number(a.WasActive))
+    .slice(0, MAX_RECORDED)
+    .map(({ AccessKeyId, WasActive, UserName, ProxyArn }) => ({
+      accessKeyId: AccessKeyId,
+      wasActive: WasActive,
+      ...(UserName !== undefined && { userName: UserName }),
+      ...(ProxyArn !== undefined && { proxyArn: ProxyArn }),
+    }));
