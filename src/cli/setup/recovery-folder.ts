@@ -25,9 +25,9 @@ export const STOLEN_CREDENTIALS = 'credentials.stolen';
 export const THEFT_TIME = 'theft-reported';
 
 /**
- * Returns when the latest theft that a recovery folder shows was reported, in milliseconds since the epoch, or
- * undefined if it shows none. If the folder shows a theft but not its time, the result is 0. If the time is
- * damaged, the result is infinite, so that every backup counts as earlier.
+ * Returns when the latest theft that a recovery folder shows was reported, in milliseconds since the epoch,
+ * or undefined if it shows none. If the folder shows a theft but not its time, the result is 0. If the time
+ * is damaged, the result is infinite, so that every backup counts as earlier.
  */
 export function findKnownTheft(folder: string): number | undefined {
   const path = join(folder, THEFT_TIME);

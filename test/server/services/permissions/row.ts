@@ -17,7 +17,7 @@ export interface Permission {
    * permission.
    */
   readonly unless?: Context;
-  /** What else gives the permission. For a KMS grant, `context` is the encryption context that it requires. */
+  /** What else gives the permission. For a KMS grant, `context` is its required encryption context. */
   readonly givenBy?: 'grant' | 'bucket policy';
 }
 

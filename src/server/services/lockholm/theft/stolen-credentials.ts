@@ -65,7 +65,7 @@ async function describeKey(rows: Rows, { id, value }: Stored<AccessKey>): Promis
 /** How many credentials an audit event lists. An event omits `responseElements` of more than 100 KiB. */
 const MAX_RECORDED = 300;
 
-/** Lists deleted credentials for the audit event. The active ones are first, because they must be replaced. */
+/** Lists deleted credentials for the audit event. Active ones are first, because they must be replaced. */
 export const describeForAudit = (deleted: readonly DeletedCredential[]): readonly JsonObject[] =>
   deleted
     .toSorted((a, b) => Number(b.WasActive) - Number(a.WasActive))
