@@ -97,10 +97,17 @@ test('an unnamed folder supplies no access key for a server that the user has na
   await runIn(clone, 2, 'audit tail', { ...env, AWS_ENDPOINT_URL: settingOf('endpoint_url') });
 });
 
-test("an unnamed folder cannot claim to be the user's server, unless init has installed it", async () => {
-  const { home, aws, config, credentials, runIn } = newUser();
+test("an unnamed folder counts as the user's server only if the user runs it, or init has installed it", async () => {
+  const { home, aws, clone, data, config, credentials, runIn } = newUser();
   write(aws, { config, credentials });
-  for (const line of ['audit tail', 'audit verify', 'custody report']) await runIn(cwd, 2, line);
+  await runIn(cwd, 0, 'audit tail');
+  // A repository can contain the user's address, and a link to some socket.
+  write(data, { config, credentials: STRANGER });
+  symlinkSync(join(cwd, 'here/operator.sock'), join(data, 'operator.sock'));
+  for (const line of ['audit tail', 'audit verify', 'custody report']) await runIn(clone, 2, line);
+
+  write(aws, { config: ELSEWHERE });
+  await runIn(cwd, 2, 'audit tail');
   mkdirSync(join(home, '.config/lockholm'), { recursive: true });
   symlinkSync(join(cwd, 'lockholm.yaml'), join(home, '.config/lockholm/lockholm.yaml'));
   await runIn(cwd, 0, 'audit tail');

@@ -89,6 +89,9 @@ export function scriptServer(t: TestContext, register: (program: Command) => voi
         else response.end(JSON.stringify(output));
       });
       t.after(() => void server.close());
+      writeFileSync(join(data, 'config'), `[default]\nendpoint_url = ${env.AWS_ENDPOINT_URL}\n`, {
+        mode: 0o600,
+      });
       await placeOperatorSocket(data, (path) => once(server.listen(path), 'listening'));
     },
   };

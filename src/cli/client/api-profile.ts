@@ -38,7 +38,14 @@ import { Failure } from '../terminal/failure.ts';
 import { type OptionsOf, type OrUndefined, optionGroup } from '../terminal/options.ts';
 import { printNotice, quoteForShell } from '../terminal/output.ts';
 import type { StsServer } from './sts-client.ts';
-import { findOwnServer, hasFileIn, isNamedFolder, isSameServer, twoServers } from './unnamed-folder.ts';
+import {
+  findOwnServer,
+  hasFileIn,
+  isNamedFolder,
+  isRunByUser,
+  isSameServer,
+  twoServers,
+} from './unnamed-folder.ts';
 import { unsetCommand } from './variable-commands.ts';
 
 export interface CaFile {
@@ -242,8 +249,9 @@ export async function findProfiles(
 
 /**
  * Checks that a command which can also act as a tenant may act as the operator of its data folder. Rejects
- * with a Failure if the user has not named that folder, and has a server of their own. The address in the
- * folder does not help, because it does not show which server listens on the folder's socket.
+ * with a Failure if the user has not named that folder, and has a server of their own that may be another
+ * one. A stranger can write any address into the folder, so that address counts only if the user runs the
+ * folder's server.
  */
 export async function requireChosenFolder(data: string, env: Environment = process.env): Promise<void> {
   if (isNamedFolder(data, env) || !existsSync(data)) return;
@@ -256,7 +264,9 @@ export async function requireChosenFolder(data: string, env: Environment = proce
       // An operator needs no usable profile.
       if (!(error instanceof ProfileError)) throw error;
     });
-  if (server) throw twoServers(server, { path: data });
+  if (server === undefined) return;
+  const endpoint = (await isRunByUser(data)) ? (await readClientSettings(data)).endpoint_url : undefined;
+  if (!isSameServer(server.endpoint, endpoint)) throw twoServers(server, { path: data, endpoint });
 }
 
 /** The settings that are accepted from a profile in the data folder. */

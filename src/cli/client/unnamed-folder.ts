@@ -6,11 +6,13 @@
  * that **such a folder is used only if the user has no server of their own, and then only as a whole**: its
  * address, its CA and its access key are never combined with the user's.
  */
+import { lstat } from 'node:fs/promises';
 import { dirname, relative, resolve } from 'node:path';
 import { isAwsHost } from '../../base/aws/hosts.ts';
 import { awsFiles, type Environment, type Profiles, settingsOf } from '../../base/aws/profiles/files.ts';
 import { endpointInEnvironment, profileNameOf, resolveProfile } from '../../base/aws/profiles/resolve.ts';
 import { printable } from '../../base/text/printable.ts';
+import { findOperatorSocket } from '../../server/operator/socket.ts';
 import { isUnnamedFolder } from '../program/program.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
@@ -22,6 +24,16 @@ export const hasFileIn = (data: string, files: readonly string[]): boolean =>
 /** Whether the user has named a data folder. A variable that selects one of its AWS files names it too. */
 export const isNamedFolder = (data: string, env: Environment): boolean =>
   !isUnnamedFolder(data) || hasFileIn(data, awsFiles(env));
+
+/**
+ * Whether the current user has started a server in the folder. A repository cannot contain a socket, and
+ * another user's socket has that user as its owner.
+ */
+export async function isRunByUser(data: string): Promise<boolean> {
+  const path = await findOperatorSocket(data);
+  const stats = path === undefined ? undefined : await lstat(path).catch(() => undefined);
+  return stats?.isSocket() === true && stats.uid === process.getuid?.();
+}
 
 interface OwnServer {
   readonly endpoint: string;

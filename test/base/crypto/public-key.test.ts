@@ -19,5 +19,5 @@ test('a private key is not accepted as a public key', () => {
 
 test('input that is not a public key is refused', () => {
   assert.throws(() => spkiOfPem(Buffer.from('nothing')), { code: /^ERR_OSSL_/ });
-  assert.throws(() => pemOfSpki(spki.subarray(1)), { code: /^ERR_OSSL_/ });
+  assert.throws(() => pemOfSpki(spki.subarray(1)), /malformed/);
 });
