@@ -284,7 +284,7 @@ test('a tenant without a confirmed recipient gets its new key from the operator'
   const asTenant = `AWS_ACCESS_KEY_ID=${key.AccessKeyId} AWS_SECRET_ACCESS_KEY=${key.SecretAccessKey}`;
   assert.match(
     await shell(`${asTenant} lockholm account secure ${flags}`),
-    /deleted: 2.*administrator needs a new access key.*is secured/s,
+    /administrator needs a new access key.*deleted: 2.*is secured/s,
   );
   assert.notEqual((await call('kms:ListKeys', {}, site.other)).status, 200);
 });
