@@ -47,9 +47,10 @@ const S3_HEADERS = [
   'x-amz-server-side-encryption',
 ];
 
-/** Whether a response has a header that only an S3 service sets. */
+/** Whether a response has a header of an S3 service. moto sends the request ID of AWS's other services. */
 export const hasS3Header = (headers: Headers): boolean =>
-  S3_HEADERS.some((name) => headers[name] !== undefined);
+  S3_HEADERS.some((name) => headers[name] !== undefined) ||
+  (headers['x-amzn-requestid'] !== undefined && headers['x-amz-apigw-id'] === undefined);
 
 /** Whether a response has a header that shows that a service of this kind has answered. */
 function hasServiceHeader(api: ApiKind, headers: Headers): boolean {
