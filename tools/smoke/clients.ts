@@ -71,6 +71,7 @@ await using server = createServer(async (request, response) => {
       .at(-1) ?? '',
     origin,
   );
+  response.setHeader('x-amzn-requestid', 'smoke');
   if (typeof reply === 'string') response.end(reply);
   else response.setHeader('content-type', 'application/json').end(JSON.stringify(reply));
 });
