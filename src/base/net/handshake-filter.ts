@@ -43,7 +43,7 @@ const NOTHING = Buffer.alloc(0);
 export class HandshakeFilter extends Duplex {
   readonly socket: Socket;
   readonly #secretLabel: string;
-  /** What has been received, but not passed on. */
+  /** The bytes that have been received, but not passed on. */
   #held: Buffer = NOTHING;
   /** The beginning of an incomplete handshake message. */
   #message: Buffer = NOTHING;

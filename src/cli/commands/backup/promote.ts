@@ -151,7 +151,7 @@ export const UP_TO_DATE_ADVICE = [
   'After an intrusion, never use --up-to-date, because stolen access keys would work again: see docs/operations/incident-response.md.',
 ];
 
-/** What a restore prints if its state is from before a reported theft. */
+/** The warning that a restore prints if its state is from before a reported theft. */
 export const PREDATES_THEFT =
   'This state is from before a reported theft, so it has the stolen seal and access keys. The promotion records the theft again, and no account can be resumed until it is secured: see docs/operations/incident-response.md.';
 
