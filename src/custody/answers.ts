@@ -23,8 +23,6 @@ export type NoticedBy = 'nobody' | "the operator's log only" | 'the tenant indep
 export interface Way {
   /** The helpers that the actor needs. Empty if the actor succeeds alone. */
   readonly needs: readonly Need[];
-  /** Set if the actor needs only approvals: `k` of the approvers in `of`. */
-  readonly approvals?: { readonly k: number; readonly of: readonly string[] };
   readonly brings: 'locked copy' | 'part' | 'nothing';
   readonly place?: string;
   readonly seenBy: NoticedBy;
@@ -44,19 +42,16 @@ export type Verdict =
 const order: readonly Letter[] = ['O', 'K', 'H', 'X', 'T', '?'];
 
 /**
- * Formats a verdict for a table cell: `alone`, `2 of 3`, `O or T`. A trailing dot means that the helpers
+ * Formats a verdict for a table cell: `alone`, `O and T`, `O or T`. A trailing dot means that the helpers
  * would succeed without the actor.
  */
 export function cellText(verdict: Verdict, actor: Actor): string {
   if (verdict.answer !== 'needs') return verdict.answer;
-  const approvals = verdict.ways.flatMap(({ approvals }) =>
-    approvals === undefined ? [] : [`${approvals.k} of ${approvals.of.length}`],
-  );
   const letters = lettersOf(verdict.ways, actor);
   const needs = letters.map((set) =>
     set.map((letter) => (letter === '?' ? 'not known' : letter)).join(' and '),
   );
-  const text = [...new Set([...approvals, ...needs])].join(' or ');
+  const text = needs.join(' or ');
   // If an unknown party may hold the material, the report cannot say that the actor holds no part of it.
   const apart = verdict.ways.every(({ brings }) => brings === 'nothing') && !verdict.ways.some(isUnknown);
   return apart ? `${text}.` : text;
@@ -67,9 +62,7 @@ export const isUnknown = ({ needs }: Way): boolean => needs.some(({ letter }) =>
 
 /** Returns the minimal sets of letters that the ways need. Short sets come first, and ties follow `order`. */
 function lettersOf(ways: readonly Way[], actor: Actor): readonly (readonly Letter[])[] {
-  const sets = ways
-    .filter(({ approvals }) => approvals === undefined)
-    .map(({ needs }) => visibleLetters(new Set(needs.map(({ letter }) => letter)), actor));
+  const sets = ways.map(({ needs }) => visibleLetters(new Set(needs.map(({ letter }) => letter)), actor));
   const smallest = sets.filter((set) => !sets.some((other) => isProperSubset(other, set)));
   const unique = new Map(smallest.map((set) => [set.join(), set]));
   const rank = (set: readonly Letter[]) =>
@@ -103,7 +96,6 @@ export function fullText(verdict: Verdict): readonly string[] {
     if (isUnknown(way)) return 'not known: somebody unknown may have it';
     const seen = `seen by ${way.seenBy}`;
     if (verdict.answer === 'alone') return `alone (${seen})`;
-    if (way.approvals) return `${way.approvals.k} of ${way.approvals.of.join(', ')} approve (${seen})`;
     const mark = way.place === undefined ? marks[way.brings] : `${marks[way.brings]}: ${way.place}`;
     return `needs ${way.needs.map(needText).join(' and ')} (${mark}; ${seen})`;
   });

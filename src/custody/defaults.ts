@@ -222,8 +222,4 @@ function assumeOwners(facts: readonly Fact[]): readonly Fact[] {
 
 /** Every party that a fact names, sorted. */
 export const partiesIn = (facts: readonly Fact[]): readonly string[] =>
-  [
-    ...new Set(
-      facts.flatMap((fact) => (fact.fact === 'approve' ? fact.group : 'party' in fact ? [fact.party] : [])),
-    ),
-  ].sort();
+  [...new Set(facts.flatMap((fact) => ('party' in fact ? [fact.party] : [])))].sort();

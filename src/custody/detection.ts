@@ -11,13 +11,12 @@ import { KEY_HOST_KEY } from './names.ts';
 import { type Clause, ruleNumbers } from './rules/clause.ts';
 
 /**
- * The rules whose actions are logged: export, use with a credential, use with approval, and disclosure under
- * a legal order. The other rules read memory or disk.
+ * The rules whose actions are logged: export, use with a credential, and disclosure under a legal order.
+ * The other rules read memory or disk.
  */
 const loggedRules = new Set<number>([
   ruleNumbers.wrappingRevealsMaterial,
   ruleNumbers.credentialAllowsUse,
-  ruleNumbers.approvalAllowsUse,
   ruleNumbers.orderDisclosedContent,
 ]);
 

@@ -30,7 +30,6 @@ const time = Type.Refine(
 const fieldTypes = {
   text,
   'text?': Type.Optional(text),
-  texts: Type.Array(text, { minItems: 1 }),
   count: Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER }),
   time,
   'time?': Type.Optional(time),

@@ -7,9 +7,6 @@
  * If the rules read the server directly, a tenant could not check an answer. So facts are their only input,
  * and a file of facts gives the same answers without a server. The table `vocabulary` lists the fields of
  * each kind of fact. The TypeScript types below and the JSON schema in facts-file.ts are derived from it.
- *
- * The short names, such as `mem`, `came` and `ever`, appear in facts files and signed reports, so they cannot
- * change.
  */
 
 type Field =
@@ -19,7 +16,6 @@ type Field =
   | 'count'
   /** ISO 8601. */
   | 'time?'
-  | 'texts'
   | readonly string[];
 
 /** The fields of each fact, in the order of its arguments. */
@@ -43,7 +39,10 @@ export const vocabulary = {
    * the scheme.
    */
   issuer: { party: 'text', issuer: 'text' },
-  /** Sealed memory: the provider of the host cannot read its memory, but can still read its disks. */
+  /**
+   * Sealed memory: the provider of the host cannot read its memory, but can still read its disks. Only the
+   * report on AWS accounts uses this fact, for AWS's own statements. An operator cannot declare it.
+   */
   sealedmem: { host: 'text' },
   /** The party can act as this user of the operating system. */
   account: { party: 'text', user: 'text' },
@@ -70,11 +69,6 @@ export const vocabulary = {
   share: { party: 'text', secret: 'text' },
   /** Any `k` shares yield the secret. */
   quorum: { secret: 'text', k: 'count' },
-  /**
-   * Staff can use the key with the approval of `k` members of the group. Without `key`, the approval covers
-   * all keys.
-   */
-  approve: { act: ['use'], group: 'texts', k: 'count', key: 'text?' },
   /** Sole holder: the party has the only copy of the material outside the server. */
   sole: { party: 'text', material: 'text' },
   /** A process, with the host and the user that run it. */
@@ -155,13 +149,7 @@ export type Basis =
 /** Codes for the assumptions that a report treats specially. `because` is only for display. */
 export type AssumptionCause = 'files-together' | 'importer-only' | 'holders-are-yours';
 
-type ValueOf<F> = F extends 'count'
-  ? number
-  : F extends 'texts'
-    ? readonly string[]
-    : F extends readonly (infer Word)[]
-      ? Word
-      : string;
+type ValueOf<F> = F extends 'count' ? number : F extends readonly (infer Word)[] ? Word : string;
 type Optional<Fields> = { [K in keyof Fields]: Fields[K] extends `${string}?` ? K : never }[keyof Fields];
 type Arguments<Fields> = { readonly [K in Exclude<keyof Fields, Optional<Fields>>]: ValueOf<Fields[K]> } & {
   readonly [K in Optional<Fields>]?: string;
@@ -177,6 +165,19 @@ export type FactWithoutBasis = { [Name in FactName]: Omit<FactOf<Name>, 'basis'>
 
 /** The value of `under` for a secret that is stored in plaintext. */
 export const CLEAR = 'clear';
+
+/**
+ * The kinds of hypothetical attacker. The server adds one party of each kind that applies, with the kind as
+ * its name.
+ */
+const attackerKinds = [
+  'thief-of-disk',
+  'thief-of-backup',
+  'thief-of-running-machine',
+  'thief-of-copy',
+] as const;
+
+export const isAttacker = (kind: string): boolean => attackerKinds.some((each) => each === kind);
 
 /**
  * The kinds of party that have a special meaning in the report. Any other party is shown by its name only.
@@ -203,10 +204,7 @@ export const partyKinds = [
   'credential',
   'other-account',
   'former-administrator',
-  'thief-of-disk',
-  'thief-of-backup',
-  'thief-of-running-machine',
-  'thief-of-copy',
+  ...attackerKinds,
 ] as const;
 export type PartyKind = (typeof partyKinds)[number];
 
@@ -230,8 +228,7 @@ export const factsOfKind = <Name extends FactName>(
 export function factText({ basis: _, fact, ...about }: Fact): string {
   const values: Readonly<Record<string, unknown>> = about;
   const words = Object.keys(vocabulary[fact]).map((field) => {
-    const value = values[field];
-    return Array.isArray(value) ? `[${value.join(', ')}]` : value === undefined ? '-' : String(value);
+    return String(values[field] ?? '-');
   });
   return `${fact}(${words.join(', ')})`;
 }

@@ -3,7 +3,7 @@
  * parties that are interchangeable because the same facts hold for them, which keeps the evaluation small.
  */
 
-import { type Fact, type FactOf, OPERATOR, TENANT, vocabulary } from './facts.ts';
+import { type Fact, type FactOf, isAttacker, OPERATOR, TENANT, vocabulary } from './facts.ts';
 import { isApprovable } from './names.ts';
 import type { FactIndex } from './rules/clause.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
@@ -51,10 +51,10 @@ export class Parties {
   }
 
   /**
-   * Whether the party is hypothetical, like the attackers (`thief-*`). A verdict names such parties as
+   * Whether the party is hypothetical, as the attackers are. A verdict names such parties as
    * helpers only if there are no others.
    */
-  isSupposed = (party: string): boolean => this.kind(party).startsWith('thief');
+  isSupposed = (party: string): boolean => isAttacker(this.kind(party));
 }
 
 /**
@@ -65,8 +65,7 @@ export function signatures(facts: readonly Fact[], parties: readonly string[]): 
   const factsByParty = new Map<string, Set<string>>(parties.map((party) => [party, new Set()]));
   for (const fact of facts) {
     if (fact.fact === 'ever') continue;
-    if (fact.fact === 'approve') for (const party of fact.group) factsByParty.get(party)?.add(phrase(fact));
-    else if ('party' in fact) factsByParty.get(fact.party)?.add(phrase({ ...fact, party: '' }));
+    if ('party' in fact) factsByParty.get(fact.party)?.add(phrase({ ...fact, party: '' }));
   }
   return new Map([...factsByParty].map(([party, phrases]) => [party, JSON.stringify([...phrases].sort())]));
 }

@@ -105,10 +105,8 @@ const toWay =
     const needs = others.flatMap((count, index) =>
       count === 0 ? [] : [needOf(judged, actor, count, index)],
     );
-    const approvals = approvalsOf(judged, actor, needs, question);
     return {
       needs,
-      ...(approvals && { approvals }),
       brings,
       ...(place !== undefined && { place }),
       seenBy: detect(sumOf(coalition, others), question),
@@ -121,25 +119,4 @@ function needOf({ classes, parties }: Evaluation, actor: Actor, count: number, i
   const of = classes.members(index).filter((party) => !actor.parties.includes(party));
   const [first = ''] = of;
   return { letter: parties.letter(first), count, of };
-}
-
-/**
- * Returns the approvals that the actor lacks, if the actor and its helpers form a quorum that may approve a
- * use of the key.
- */
-function approvalsOf(
-  { world }: Evaluation,
-  actor: Actor,
-  needs: readonly Need[],
-  question: Question,
-): Way['approvals'] | undefined {
-  if (question !== 'U' || needs.length === 0) return undefined;
-  const count = needs.reduce((sum, need) => sum + need.count, 0);
-  for (const { group, k } of world.each('approve')) {
-    const own = group.filter((party) => actor.parties.includes(party)).length;
-    const within = needs.every(({ of }) => of.every((party) => group.includes(party)));
-    if (within && count + own >= k)
-      return { k: count, of: group.filter((party) => !actor.parties.includes(party)) };
-  }
-  return undefined;
 }

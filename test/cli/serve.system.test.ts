@@ -158,7 +158,7 @@ test('a server opens no debugger on SIGUSR1, and accepts very large settings', a
   const facts = Array.from(
     { length: 2_000 },
     (_, i) =>
-      `  - { fact: sealedmem, host: host-${i}-${'x'.repeat(100)}, declared-by: A, declared-at: "2026-01-01" }\n`,
+      `  - { fact: root, party: p, host: host-${i}-${'x'.repeat(100)}, declared-by: A, declared-at: "2026-01-01" }\n`,
   );
   const config = join(folder, 'large.yaml');
   writeFileSync(config, `facts:\n${facts.join('')}`);

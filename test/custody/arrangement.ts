@@ -18,9 +18,8 @@ export const custodians = ['approver-1', 'approver-2', 'approver-3'] as const;
 
 export interface Arrangement {
   /**
-   * The rights of staff: everything that the server's user can do, since staff can open the operator's
-   * socket; only the command, which creates access keys; or using a key once custodians approve, if a process
-   * enforced that.
+   * The permissions of staff: everything that the server's user can do, since staff can open the operator's
+   * socket; only the command, which creates access keys; or only what custodians approve.
    */
   readonly staff: 'user' | 'command' | 'approved';
   readonly seal: 'file' | 'passphrase' | 'quorum' | 'tenant';
@@ -235,6 +234,13 @@ const origins = {
   never: 'inside',
 } as const;
 
+/** The credential that a request of staff yields, once two custodians have signed it too. */
+const APPROVED = 'credential:approved';
+const approvals: readonly FactWithoutBasis[] = [
+  { fact: 'quorum', secret: APPROVED, k: 3 },
+  ...['staff', ...custodians].map((party) => ({ fact: 'share', party, secret: APPROVED }) as const),
+];
+
 /**
  * Facts about uses of the key through the API process: by a credential, or by an operator's act that
  * custodians approve.
@@ -253,9 +259,7 @@ function useFacts(a: Arrangement): readonly FactWithoutBasis[] {
     ...(a.credentialsFile ? [stored('credential', 'folder', CLEAR)] : []),
     ...(a.accessKeysInBackup ? [stored('credential', 'backup', 'domain-key')] : []),
     ...(usable ? [accepts('credential'), accepts('tenant-credential')] : []),
-    ...(usable && a.staff === 'approved'
-      ? [{ fact: 'approve', act: 'use', group: custodians, k: 2, key: KEY } as const]
-      : []),
+    ...(usable && a.staff === 'approved' ? [accepts(APPROVED), ...approvals] : []),
   ];
 }
 

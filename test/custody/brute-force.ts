@@ -3,7 +3,9 @@
  * added. It shares no code with the evaluator but the facts' types, and finds verdicts by trying every
  * coalition.
  */
+
 import type { Fact, FactName, FactOf } from '../../src/custody/facts.ts';
+import { isAttacker } from '../../src/custody/facts.ts';
 
 const UNKNOWN = 'somebody unknown';
 
@@ -85,10 +87,6 @@ export class BruteForce {
     for (const { process, key } of this.#all('live')) conclude(`use ${key}`, [`inside ${process}`]);
     for (const { process, key } of this.#all('passes')) conclude(`pass ${key}`, [`inside ${process}`]);
     for (const { key, material } of this.#all('material')) conclude(`use ${key}`, [`has ${material}`]);
-    for (const { group, k } of this.#all('approve')) {
-      const staff = this.#all('party').some(({ party, kind }) => kind === 'staff' && c.has(party));
-      if (staff && group.filter((party) => c.has(party)).length >= k) conclude('use k', []);
-    }
     for (const { material, from } of this.#all('came')) {
       const sole = this.#all('sole').some((fact) => fact.material === material);
       if (from === 'outside' && !sole && c.has(UNKNOWN)) conclude(`has ${material}`, []);
@@ -116,7 +114,7 @@ export class BruteForce {
   }
 
   #isThief = (name: string): boolean =>
-    this.#all('party').some(({ party, kind }) => party === name && kind.startsWith('thief'));
+    this.#all('party').some(({ party, kind }) => party === name && isAttacker(kind));
 
   /** The set opens a locked copy that the actor reads and the set does not, and so gets there. */
   #opens(goal: string, actor: readonly string[], set: readonly string[]): boolean {

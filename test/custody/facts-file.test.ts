@@ -30,7 +30,6 @@ const refused: readonly (readonly [json: string, message: RegExp])[] = [
   [fileOf({ fact: 'root', party: 'a', host: '', basis }), /facts\[0\]: host must not have fewer than 1/],
   [fileOf({ fact: 'root', party: 'a', host: 'h', user: 'u', basis }), /user is not a known member/],
   [fileOf({ fact: 'quorum', secret: 's', k: 1.5, basis }), /k must be integer/],
-  [fileOf({ fact: 'approve', act: 'use', group: [], k: 1, basis }), /group must not have fewer than 1/],
   [
     fileOf({ fact: 'chooses', party: 'a', process: 'p', mode: 'maybe', basis }),
     /mode must be one of auto, tenant/,
@@ -63,8 +62,8 @@ test('the schema has each fact and each basis', () => {
 });
 
 test('facts and their bases are printed in the notation of the rules', () => {
-  const fact: Fact = { fact: 'approve', act: 'use', group: ['a', 'b'], k: 2, basis };
-  assert.equal(factText(fact), 'approve(use, [a, b], 2, -)');
+  const fact: Fact = { fact: 'place', place: 'p', kind: 'data', host: 'h', basis };
+  assert.equal(factText(fact), 'place(p, data, h, -)');
   assert.deepEqual(
     (
       [

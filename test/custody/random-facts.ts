@@ -11,7 +11,6 @@ const some = (random: Random, most: number, make: () => FactWithoutBasis): reado
 const basis = { basis: 'assumed', because: 'a test' } as const;
 
 export function randomFacts(random: Random): Facts {
-  const group = parties.filter(() => random.below(2) === 0);
   const facts: readonly FactWithoutBasis[] = [
     ...parties.map(
       (party): FactWithoutBasis => ({
@@ -43,7 +42,6 @@ export function randomFacts(random: Random): Facts {
       }),
     ),
     ...['h', 'i', 'j'].map((host): FactWithoutBasis => ({ fact: 'root', party: random.pick(parties), host })),
-    ...(group.length > 0 ? [{ fact: 'approve', act: 'use', group, k: 1 + random.below(2) } as const] : []),
     ...(random.below(2) === 0 ? [{ fact: 'quorum', secret: 'seal', k: 2 } as const] : []),
     ...some(random, 3, () => ({ fact: 'share', party: random.pick(parties), secret: 'seal' })),
     ...(random.below(4) === 0 ? [{ fact: 'sole', party: random.pick(parties), material: 'm' } as const] : []),

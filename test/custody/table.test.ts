@@ -36,7 +36,7 @@ const inHsm = (change: Partial<typeof cluster>) =>
 test('a verdict states who is needed, what the actor holds, and who would notice', () => {
   assert.deepEqual(words(arrange({}), 'root', 'M'), ['alone (seen by nobody)']);
   assert.deepEqual(words(arrange({}), 'staff', 'U'), [
-    "2 of approver-1, approver-2, approver-3 approve (seen by the operator's log only)",
+    "needs 2 of approver-1, approver-2, approver-3 (holds a part; seen by the operator's log only)",
   ]);
   assert.deepEqual(words(arrange({ seal: 'quorum' }), 'thief-of-backup', 'M'), [
     'needs 2 of keeper-1, keeper-2, keeper-3 (holds a locked copy: backup; seen by nobody)',

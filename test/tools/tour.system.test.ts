@@ -86,7 +86,7 @@ describe('comparing the result of the legal order with the report', () => {
     const cell = { text: operator, answer: operator, ways: [], inFull: [] };
     const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
     const rows = actors.map((id) => ({ actor: { id }, cells: { M: cell, U: cell, P: cell } }));
-    const subjects = [{ name: 'k', judged: { key: 'k' }, rows, facts: facts(readable) }];
+    const subjects = [{ name: 'k', evaluated: { key: 'k' }, rows, facts: facts(readable) }];
     return { validAt: { time: '2026-11-24T00:00:00Z' }, subjects } as unknown as Report;
   };
   const contradictions = (got: readonly Gain[], readable: boolean, operator: string) => {

@@ -12,7 +12,7 @@
  */
 import { hostname } from 'node:os';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
-import { OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
+import { isAttacker, OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
 import {
   type Law,
   OWN_HARDWARE,
@@ -276,7 +276,7 @@ function membersOf(name: string, facts: readonly DeclaredItem[]): readonly strin
 }
 
 /** The roles that `--role` accepts. */
-const roles = partyKinds.filter((kind) => !kind.startsWith('thief') && kind !== 'former-administrator');
+const roles = partyKinds.filter((kind) => !isAttacker(kind) && kind !== 'former-administrator');
 
 /** Declares the role of a person or company. */
 const role: Topic = (answer) => {

@@ -50,12 +50,11 @@ export const ruleNumbers = {
   credentialAllowsUse: 13,
   processAllowsUse: 14,
   materialAllowsUse: 15,
-  approvalAllowsUse: 16,
+  credentialReadsPlace: 16,
   processSeesPlaintext: 17,
   controlsNextStart: 18,
   hasUnknownOrigin: 20,
   orderDisclosedContent: 27,
-  credentialReadsPlace: 28,
 } as const;
 
 export interface Clause {

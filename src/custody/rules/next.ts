@@ -5,7 +5,7 @@
  * The rules below return clauses, each a conclusion (`head`) with its premises (`body`), for the facts about
  * the system in `world`.
  */
-import { TENANT } from '../facts.ts';
+import { isAttacker, TENANT } from '../facts.ts';
 import { has, joined, member, next, pass, type Rule, ruleNumbers, use } from './clause.ts';
 
 /**
@@ -30,12 +30,12 @@ const choosesBuild: Rule = (world) => {
 
 /**
  * A party that controls the host of a locked HSM can impersonate the HSM at the next unlock, because a locked
- * software HSM has no secret that its host lacks. Hypothetical attackers (`thief-*`) are assumed to be gone
+ * software HSM has no secret that its host lacks. Hypothetical attackers are assumed to be gone
  * by then.
  */
 const replacesLockedHsm: Rule = (world) => {
-  const thieves = new Set(
-    world.each('party').flatMap(({ party, kind }) => (kind.startsWith('thief') ? [party] : [])),
+  const attackers = new Set(
+    world.each('party').flatMap(({ party, kind }) => (isAttacker(kind) ? [party] : [])),
   );
   // The parties that control a host or an operating system user.
   const there = [
@@ -44,7 +44,7 @@ const replacesLockedHsm: Rule = (world) => {
       .each('provider')
       .filter(({ host }) => !world.each('sealedmem').some((sealed) => sealed.host === host)),
     ...world.each('account'),
-  ].filter(({ party }) => !thieves.has(party));
+  ].filter(({ party }) => !attackers.has(party));
   const lockable = new Set(world.each('unlocks').map(({ process }) => process));
   const closed = world.each('proc').filter(({ process, state }) => state !== 'run' && lockable.has(process));
   return joined(closed, there, (proc, who) =>

@@ -14,7 +14,7 @@ export const readerReadsPlace: Rule = (world) =>
     facts: [reader],
   }));
 
-/** Rule 28: a coalition can read a place if it has a credential for it. */
+/** Rule 16: a coalition can read a place if it has a credential for it. */
 export const credentialReadsPlace: Rule = (world) =>
   world.each('opens').map((opens) => ({
     rule: ruleNumbers.credentialReadsPlace,

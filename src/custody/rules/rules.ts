@@ -23,7 +23,7 @@ import { controlsNextStart, nextStartRevealsMemory } from './next.ts';
 import { orderDisclosedContent, processSeesPlaintext } from './pass.ts';
 import { credentialReadsPlace, hostReadsPlace, readerReadsPlace } from './reads.ts';
 import { unknownPartyHasMaterial } from './unknown.ts';
-import { approvalAllowsUse, credentialAllowsUse, materialAllowsUse, processAllowsUse } from './use.ts';
+import { credentialAllowsUse, materialAllowsUse, processAllowsUse } from './use.ts';
 
 /** The rules for the software that is running now. */
 const now = [
@@ -46,7 +46,6 @@ const now = [
     credentialAllowsUse,
     processAllowsUse,
     materialAllowsUse,
-    approvalAllowsUse,
     processSeesPlaintext,
     orderDisclosedContent,
     unknownPartyHasMaterial,

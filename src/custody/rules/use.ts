@@ -3,7 +3,7 @@
  * the facts about the system (`world`), each rule builds clauses: a conclusion (`head`) and its premises
  * (`body`). The rule numbers are those in docs/internals/custody-model.md.
  */
-import { has, inside, joined, member, type Rule, reach, ruleNumbers, use } from './clause.ts';
+import { has, inside, joined, type Rule, reach, ruleNumbers, use } from './clause.ts';
 
 /**
  * Rule 13: a coalition can use a key if it can connect to a process that offers the key, and has the
@@ -38,23 +38,3 @@ export const materialAllowsUse: Rule = (world) =>
     body: [has(material.material)],
     facts: [material],
   }));
-
-/**
- * Rule 16: a staff member can use a key together with `k` approvers. An approval without a key covers all
- * keys.
- */
-export const approvalAllowsUse: Rule = (world) => {
-  const keys = new Set([...world.each('material'), ...world.each('live')].map(({ key }) => key));
-  const staff = world.each('party').filter(({ kind }) => kind === 'staff');
-  return world.each('approve').flatMap((approve) =>
-    (approve.key === undefined ? [...keys] : [approve.key]).flatMap((key) =>
-      staff.map((somebody) => ({
-        rule: ruleNumbers.approvalAllowsUse,
-        head: use(key),
-        body: [member(somebody.party)],
-        atLeast: { k: approve.k, of: [...new Set(approve.group)] },
-        facts: [approve, somebody],
-      })),
-    ),
-  );
-};

@@ -10,14 +10,19 @@ import { NotAllowed } from './problems.ts';
 
 export interface DeclaredFact {
   readonly fact: FactName;
-  /** The arguments of the fact. A list has `, ` between its items, which contain no comma. */
+  /** The arguments of the fact. */
   readonly about: Readonly<Record<string, string>>;
   readonly declaredBy: string;
   /** An ISO 8601 date, or date and time with its offset. */
   readonly declaredAt: string;
 }
 
-/** The arguments of each fact, in order. A trailing `?` marks an optional argument. */
+/**
+ * The arguments of each fact, in order. A trailing `?` marks an optional argument.
+ *
+ * `sealedmem` is deliberately absent. A provider that cannot read a machine's memory can still change the
+ * program on its disk, so that declaration would understate the provider's access.
+ */
 const declarable = {
   party: ['party', 'kind', 'owner'],
   law: ['party', 'law'],
@@ -26,14 +31,12 @@ const declarable = {
   root: ['party', 'host'],
   provider: ['party', 'host'],
   issuer: ['party', 'issuer'],
-  sealedmem: ['host'],
   account: ['party', 'user'],
   confined: ['party'],
   net: ['party', 'process'],
   keeper: ['party', 'secret'],
   share: ['party', 'secret'],
   quorum: ['secret', 'k'],
-  approve: ['act', 'group', 'k', 'key?'],
   sole: ['party', 'material'],
   chooses: ['party', 'process', 'mode'],
   place: ['place', 'kind', 'host?', 'until?'],
@@ -50,13 +53,11 @@ const names = Object.keys(declarable) as readonly FactName[];
 
 /**
  * The allowed values of enumerated arguments. In `chooses(P,Proc,auto|tenant)`, a new build takes effect
- * either automatically or when the tenant acts. In `approve(Act,Group,k)`, the only act that can need
- * approval is using keys.
+ * either automatically or when the tenant acts.
  */
-const words: Readonly<Record<string, readonly string[]>> = { mode: ['auto', 'tenant'], act: ['use'] };
+const words: Readonly<Record<string, readonly string[]>> = { mode: ['auto', 'tenant'] };
 /** The arguments that are positive integers. */
 const counts: readonly string[] = ['k', 'days'];
-const MAX_GROUP = 1_000;
 const ISO =
   /^[0-9]{4}-[0-9]{2}-[0-9]{2}(?:T[0-9]{2}:[0-9]{2}(?::[0-9]{2}(?:\.[0-9]+)?)?(?:Z|[+-][0-9]{2}:[0-9]{2}))?$/;
 const MAX_TEXT = 500;
@@ -97,9 +98,7 @@ function declaredFact(item: unknown, path: readonly (string | number)[]): Declar
   refuseUnknown(fields, fact, path);
   const value = (key: string) => textOf(fields, key, fact, path);
   const given = declarable[fact].filter((key) => !key.endsWith('?') || fields[nameOf(key)] !== undefined);
-  const about = Object.fromEntries(
-    given.map(nameOf).map((key) => [key, key === 'group' ? groupOf(fields, path) : value(key)]),
-  );
+  const about = Object.fromEntries(given.map(nameOf).map((key) => [key, value(key)]));
   for (const [key, allowed] of Object.entries(words)) {
     if (about[key] !== undefined && !allowed.includes(about[key]))
       throw new NotAllowed(`${key} must be one of ${allowed.join(', ')}`, [...path, key]);
@@ -128,14 +127,6 @@ function refuseUnknown(fields: Fields, fact: FactName, path: readonly (string | 
 }
 
 const nameOf = (key: string): string => key.replace('?', '');
-
-function groupOf({ group }: Fields, path: readonly (string | number)[]): string {
-  const isName = (item: unknown) =>
-    typeof item === 'string' && item.trim() !== '' && item.length <= MAX_TEXT && !item.includes(',');
-  if (Array.isArray(group) && group.length > 0 && group.length <= MAX_GROUP && group.every(isName))
-    return group.join(', ');
-  throw new NotAllowed('group must be a list of names without commas', [...path, 'group']);
-}
 
 function textOf(fields: Fields, key: string, fact: FactName, path: readonly (string | number)[]): string {
   const value = counts.includes(key) && typeof fields[key] === 'number' ? String(fields[key]) : fields[key];

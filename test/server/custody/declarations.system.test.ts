@@ -230,18 +230,16 @@ test('an unknown name in a declaration is interpreted as the worst case', async 
 });
 
 test('a declaration does not override facts that the server observed', async () => {
-  const group = ['Ann', 'Bob', 'Cem'];
   const seal = { path: '/stick/seal', isThere: true, inDataFolder: false };
   const over = { place: 'seal-file', kind: 'seal', until: '2026-01-01' };
   const declared = [
-    declare('approve', { act: 'use', group: group.join(', '), k: '2' }),
     declare('place', over),
     declare('chooses', { party: 'release', process: 'engine', mode: 'tenant' }),
   ];
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const { subjects, warnings } = await reporterOf(kms, { declared, machine: { seal } }).about(arn);
   assert.deepEqual(reportedCells(subjects[0], ['staff', 'thief-of-disk']), [both(alone), both(alone)]);
-  assert.match(warnings.join(), /a declaration enforces no approvals.*seal-file is still where it was/);
+  assert.match(warnings.join(), /seal-file is still where it was/);
   const chooses = subjects[0]?.facts.filter((fact) => fact.fact === 'chooses' && fact.process === 'engine');
   assert.ok(chooses?.some((fact) => 'party' in fact && fact.party === 'root'));
 });

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { factsOfKind } from '../../../src/custody/facts.ts';
+import { factsOfKind, isAttacker } from '../../../src/custody/facts.ts';
 import { sealRemediation } from '../../../src/server/custody/ask/seal-remediation.ts';
 import { recordNodeHost, withNodes } from '../../../src/server/custody/collect/machines/node-hosts.ts';
 import { People } from '../../../src/server/custody/collect/parties/people.ts';
@@ -40,7 +40,7 @@ async function setUp(t: TestContext, own = machine) {
     const { subjects, warnings, custodians } = await reporterOf(kms, { declared, sources }).about(Arn);
     const subject = subjects[0] ?? assert.fail();
     const { facts, notes } = subject;
-    const roots = factsOfKind(facts, 'root').filter(({ party }) => !party.startsWith('thief'));
+    const roots = factsOfKind(facts, 'root').filter(({ party }) => !isAttacker(party));
     return {
       subject,
       facts,
@@ -104,7 +104,7 @@ test('a declaration for one host does not hold for the hosts of other nodes', as
     'ben@kms-2',
   ]);
 
-  const cloud = [declare('provider', { party: 'cloud', host: 'this' }), declare('sealedmem', { host: HOST })];
+  const cloud = [declare('provider', { party: 'cloud', host: 'this' })];
   const { subject } = await report([...cloud, root('ana', 'kms-2')]);
   assert.equal(reportedCells(subject, ['cloud'])[0]?.material, 'alone');
 });

@@ -10,7 +10,7 @@ test('declared facts name who declared them and when', () => {
     declared-by: Head of compliance
     declared-at: 2026-11-24T09:30:00+01:00
   - { fact: chooses, party: deployer, process: engine, mode: auto, declared-by: A, declared-at: 2026-11-24 }
-  - { fact: approve, act: use, group: [Ann, Bob], k: 2, declared-by: A, declared-at: 2026-11-24 }
+  - { fact: quorum, secret: seal, k: 2, declared-by: A, declared-at: 2026-11-24 }
 `);
   assert.deepEqual(load({ config }).facts, [
     {
@@ -26,8 +26,8 @@ test('declared facts name who declared them and when', () => {
       declaredAt: '2026-11-24',
     },
     {
-      fact: 'approve',
-      about: { act: 'use', group: 'Ann, Bob', k: '2' },
+      fact: 'quorum',
+      about: { secret: 'seal', k: '2' },
       declaredBy: 'A',
       declaredAt: '2026-11-24',
     },
@@ -48,10 +48,9 @@ test('a fact with missing or extra fields is refused with its line number', () =
     [`{ fact: law, party: p, law: EU, lwa: x, ${by} }`, /not "lwa" \(did you mean "law"\?\)$/],
     [`{ fact: law, party: 7, law: EU, ${by} }`, /party must be a string of 1 to 500 characters/],
     [`{ fact: chooses, party: p, process: x, mode: never, ${by} }`, /mode must be one of auto, tenant$/],
-    [`{ fact: approve, act: read, group: [a], k: 1, ${by} }`, /act must be one of use$/],
-    [`{ fact: approve, act: use, group: [a], k: none, ${by} }`, /k must be an integer from 1 to 9999$/],
-    [`{ fact: approve, act: use, group: ['a, b'], k: 1, ${by} }`, /group must be a list of names/],
-    [`{ fact: approve, act: use, k: 1, ${by} }`, /group must be a list of names/],
+    [`{ fact: sealedmem, host: this, ${by} }`, /fact must be one of (?!.*sealedmem)/],
+    [`{ fact: approve, act: use, group: [a], k: 1, ${by} }`, /fact must be one of (?!.*approve)/],
+    [`{ fact: quorum, secret: seal, k: none, ${by} }`, /k must be an integer from 1 to 9999$/],
     [`{ fact: place, place: p, kind: backup, until: soon, ${by} }`, /until must be a date such as/],
     [
       `{ fact: law, party: p, law: EU, declared-by: A, declared-at: last week }`,

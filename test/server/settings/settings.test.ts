@@ -232,8 +232,8 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     hsmHosts: ['[{address: h:1, key: a}]', '[{address: h:2, key: a}]', '[{address: h:3, key: a}]'],
     hsmHostKey: ['/k/file', '/k/variable', '/k/flag'],
     facts: [
-      '[{fact: sealedmem, host: h1, declared-by: A, declared-at: "2026-01-01"}]',
-      '[{fact: sealedmem, host: h2, declared-by: A, declared-at: "2026-01-01"}]',
+      '[{fact: tls, process: h1, declared-by: A, declared-at: "2026-01-01"}]',
+      '[{fact: tls, process: h2, declared-by: A, declared-at: "2026-01-01"}]',
       '',
     ],
   };

@@ -23,7 +23,7 @@ interface Expected {
 
 export function expectedOf(report: SubjectReport, at: string): Expected {
   const facts: Facts = { at, facts: [...report.facts, ...powers(report.facts)] };
-  const judged = judge(facts, report.judged);
+  const judged = judge(facts, report.evaluated);
   const actor = actorsOf(judged).find(({ id }) => id === TOUR);
   if (actor === undefined) throw new Error('the tour is not an actor in its own report');
   const verdicts = verdictsOf(judged);

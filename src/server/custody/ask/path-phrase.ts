@@ -93,8 +93,6 @@ export function pathPhrase(
     }
     case rules.processAllowsUse:
       return `use ${used} inside ${where}`;
-    case rules.approvalAllowsUse:
-      return 'have the server decrypt it';
     case rules.processSeesPlaintext:
       return `see the data pass through ${where}`;
     case rules.controlsNextStart:

@@ -18,7 +18,7 @@ import { pathSteps } from '../text/proof-steps.ts';
  * labels the data.
  */
 export function pathPictures(subject: SubjectReport, at: string, what: string): readonly Html[] {
-  const levelRater = new LevelRater({ facts: { at, facts: subject.facts } }, subject.judged);
+  const levelRater = new LevelRater({ facts: { at, facts: subject.facts } }, subject.evaluated);
   const found = mainParties(levelRater.judged).flatMap((actor) => {
     const standing = levelRater.own(levelRater.withoutYours(actor));
     const { level } = standing;

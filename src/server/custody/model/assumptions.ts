@@ -9,7 +9,7 @@
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { OPERATORS_HOST, withDefaults } from '../../../custody/defaults.ts';
 import type { Fact, Facts } from '../../../custody/facts.ts';
-import { factsOfKind, partyKinds } from '../../../custody/facts.ts';
+import { factsOfKind, isAttacker, partyKinds } from '../../../custody/facts.ts';
 import { API_PROCESS, credentialName, issuerParty, SLOT_HOLDERS } from '../../../custody/names.ts';
 import { SERVER_ROLES } from '../collect/parties/people.ts';
 import { canHaveJurisdiction, undeclaredIssuers } from '../collect/parties/placeholders.ts';
@@ -77,7 +77,6 @@ export const declareIssuer = (issuer: string): string => declareCommand('--issue
 export const soleHolderAdvice = (material: string, party = 'NAME'): string =>
   declareCommand('--only-copy', `${material}=${party}`);
 
-const isThief = (party: string): boolean => party.startsWith('thief-');
 /**
  * Whether a host is a real machine. Places without a machine, such as buckets, get a default host that cannot
  * be declared.
@@ -105,7 +104,7 @@ const topics: readonly Topic[] = [
     names: (facts) => {
       const known = new Set(factsOfKind(facts, 'law').map(({ party }) => party));
       return factsOfKind(facts, 'party').flatMap(({ party }) =>
-        known.has(party) || isThief(party) || !canHaveJurisdiction(party) ? [] : [party],
+        known.has(party) || isAttacker(party) || !canHaveJurisdiction(party) ? [] : [party],
       );
     },
     declare: declareJurisdiction,
@@ -115,7 +114,7 @@ const topics: readonly Topic[] = [
     assumed: 'the operator, in no other jurisdiction',
     names: (facts) =>
       assumedOf(facts, 'root').flatMap(({ party, host }) =>
-        isThief(party) || !isMachine(host) ? [] : [host],
+        isAttacker(party) || !isMachine(host) ? [] : [host],
       ),
     declare: (host) => declareCommand('--machine', host, '--root', 'NAME'),
   },
@@ -137,7 +136,7 @@ const topics: readonly Topic[] = [
         // The hosting company is declared with its machine.
         party === kind &&
         kind !== 'host-provider' &&
-        !isThief(party) &&
+        !isAttacker(party) &&
         partyKinds.some((known) => known === kind)
           ? [party]
           : [],

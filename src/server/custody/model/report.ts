@@ -133,7 +133,7 @@ export interface SubjectReport {
   /** AWS's list price for a month of each key and set of HSMs that the subject needs. */
   readonly monthlyUsd: Readonly<Record<string, number>>;
   /**
-   * The statements about the system ("facts") from which the answers are derived. They describe `judged`, the
+   * The statements about the system ("facts") from which the answers are derived. They describe `evaluated`, the
    * first subject of the group.
    */
   readonly facts: readonly Fact[];
@@ -142,7 +142,7 @@ export interface SubjectReport {
    * use.
    */
   readonly factsInUse?: readonly Fact[];
-  readonly judged: Subject;
+  readonly evaluated: Subject;
 }
 
 interface BackupReport {

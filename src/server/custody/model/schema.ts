@@ -23,7 +23,6 @@ const sight = Type.Enum(['nobody', "the operator's log only", 'the tenant indepe
 /** One minimal set of helpers with which a person or company gains access. */
 const way = object({
   needs: list(object({ letter: Type.Enum(['O', 'K', 'H', 'X', 'T']), count, of: list(text) })),
-  approvals: Type.Optional(object({ k: count, of: list(text) })),
   brings: Type.Enum(['locked copy', 'part', 'nothing']),
   place: Type.Optional(text),
   seenBy: sight,
@@ -113,10 +112,10 @@ const subject = object({
 });
 /**
  * The data that equivalent subjects share. `facts` are the input of the report's rules, and describe the
- * first subject, `judged`.
+ * first subject, `evaluated`.
  */
 const group = object({
-  judged: { oneOf: [object({ key: text }), object({ object: text })] },
+  evaluated: { oneOf: [object({ key: text }), object({ object: text })] },
   facts: list(ref('fact')),
   factsInUse: Type.Optional(list(ref('fact'))),
   answers: list(answer),

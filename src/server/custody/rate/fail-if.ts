@@ -82,7 +82,7 @@ const evidenceOf = ({ facts, factsInUse }: SubjectReport, at: string): Evidence 
 
 function rate(subject: SubjectReport, at: string, party: string): Rating | SubjectError {
   try {
-    const { levelRater, actors } = findActors(evidenceOf(subject, at), subject.judged, party);
+    const { levelRater, actors } = findActors(evidenceOf(subject, at), subject.evaluated, party);
     return worstRating(levelRater, actors);
   } catch (error) {
     if (error instanceof SubjectError) return error;
@@ -95,7 +95,7 @@ function rate(subject: SubjectReport, at: string, party: string): Rating | Subje
  * `anybody` and of `any account`.
  */
 function rateAbsent(subject: SubjectReport, at: string): Rating {
-  const levelRater = new LevelRater(evidenceOf(subject, at), subject.judged);
+  const levelRater = new LevelRater(evidenceOf(subject, at), subject.evaluated);
   return worstRating(levelRater, [
     sameActorIn(levelRater.judged, { id: '', kind: '', parties: [], isOperators: false }),
   ]);

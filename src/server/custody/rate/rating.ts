@@ -106,12 +106,12 @@ export function whomText(standing: Standing): string {
   return `${named.length > MAX_WHOM_LENGTH ? 'others' : named}${you}`;
 }
 
-function helpersOf({ judged, actor }: Standing, { needs, approvals }: Way): readonly string[] {
+function helpersOf({ judged, actor }: Standing, { needs }: Way): readonly string[] {
   const signers = judged.world
     .each('share')
     .flatMap(({ party, secret }) => (isApprovable(secret) ? party : []));
   const count = needs.reduce((sum, need) => sum + need.count, 0);
-  if (approvals || needs.every(({ of }) => of.every((party) => signers.includes(party))))
+  if (needs.every(({ of }) => of.every((party) => signers.includes(party))))
     return [count === 1 ? 'a custodian' : `${count} custodians`];
   // For an external actor, name the provider as a whole. For one of the provider's own people, name the
   // colleague.

@@ -78,8 +78,8 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
   };
 }
 
-function evaluatedGroup(evidence: Evidence, judged: Subject): Group {
-  const levelRater = new LevelRater(evidence, judged);
+function evaluatedGroup(evidence: Evidence, evaluated: Subject): Group {
+  const levelRater = new LevelRater(evidence, evaluated);
   const rows = actorsOf(levelRater.judged).map((actor) => ({
     actor: { id: actor.id, kind: actor.kind, parties: actor.parties },
     cells: levelRater.cellsOf(actor),
@@ -88,7 +88,7 @@ function evaluatedGroup(evidence: Evidence, judged: Subject): Group {
       : {}),
   }));
   return {
-    judged,
+    evaluated,
     facts: evidence.facts.facts,
     ...(evidence.factsInUse && { factsInUse: evidence.factsInUse.facts }),
     answers: rateEverybody(levelRater),
@@ -118,10 +118,10 @@ async function lineages(
   { backups, facts }: Collected,
   parts: BuildParts,
 ): Promise<readonly LineageReport[]> {
-  const judged = found.materials === undefined ? undefined : new Set(found.materials);
+  const evaluated = found.materials === undefined ? undefined : new Set(found.materials);
   const wanted = found.keys.flatMap((key) =>
     key.materials
-      .filter(({ id, backend }) => backend !== 'volume' && (judged === undefined || judged.has(id)))
+      .filter(({ id, backend }) => backend !== 'volume' && (evaluated === undefined || evaluated.has(id)))
       .map((material) => ({ key, material })),
   );
   const inUse = new Set(factsOfKind(facts.facts, 'mem').map(({ secret }) => secret));

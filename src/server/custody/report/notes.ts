@@ -14,7 +14,7 @@
 import { SECRETS_TAG } from '../../../base/aws/secrets-tag.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
-import { factsOfKind, TENANT } from '../../../custody/facts.ts';
+import { factsOfKind, isAttacker, TENANT } from '../../../custody/facts.ts';
 import {
   BEFORE_KEY_HOST,
   credentialName,
@@ -219,7 +219,7 @@ const readingActions: Readonly<Record<KeyRecord['usage'], string>> = {
 function isLockedHere({ facts: { facts } }: Collected): boolean {
   const others = new Set(
     factsOfKind(facts, 'party').flatMap(({ party, kind, owner }) =>
-      owner === TENANT || kind.startsWith('thief') ? [] : [party],
+      owner === TENANT || isAttacker(kind) ? [] : [party],
     ),
   );
   const hosts = factsOfKind(facts, 'root').flatMap(({ party, host }) => (others.has(party) ? [host] : []));

@@ -11,7 +11,7 @@ import { rateEverybody } from '../rate/rating.ts';
 
 /** The part of an actor's detailed results (its "row") that all subjects of a group share. */
 type SharedRow = Omit<RowReport, 'exposed'>;
-type SharedMember = 'judged' | 'facts' | 'factsInUse' | 'answers';
+type SharedMember = 'evaluated' | 'facts' | 'factsInUse' | 'answers';
 export interface Group extends Pick<SubjectReport, SharedMember> {
   readonly rows: readonly SharedRow[];
 }
@@ -38,10 +38,10 @@ export interface PackedReport extends Omit<Report, 'subjects'> {
 /** Stores the facts and rows of each group once, and compresses lists of backups to ranges. */
 export function packReport({ subjects, ...report }: Report): PackedReport {
   const groups = new Map<string, Group>();
-  for (const { group, judged, facts, factsInUse, answers, rows } of subjects)
+  for (const { group, evaluated, facts, factsInUse, answers, rows } of subjects)
     if (!groups.has(group))
       groups.set(group, {
-        judged,
+        evaluated,
         facts,
         ...(factsInUse && { factsInUse }),
         answers,
@@ -61,7 +61,7 @@ function packed(subject: SubjectReport, order: ReadonlyMap<string, number>): Pac
     facts: _facts,
     factsInUse: _inUse,
     answers: _answers,
-    judged: _judged,
+    evaluated: _judged,
     exposed,
     lineage,
     ...own
@@ -120,7 +120,7 @@ export function unpackReport({ groups: packedGroups, subjects, ...report }: Pack
 const withAnswers = (group: Group, at: string): Group => ({
   ...group,
   answers:
-    group.answers ?? rateEverybody(new LevelRater({ facts: { at, facts: group.facts } }, group.judged)),
+    group.answers ?? rateEverybody(new LevelRater({ facts: { at, facts: group.facts } }, group.evaluated)),
 });
 
 /** Adds to each actor's row the periods in which its parties could have copied the material. */

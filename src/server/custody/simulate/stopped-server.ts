@@ -20,8 +20,6 @@ export const factsWhileStopped = ({ at, facts }: Facts, host: string): Facts => 
 });
 
 function whenOff(fact: Fact, host: string): readonly Fact[] {
-  // Approvals need a running API process.
-  if (fact.fact === 'approve') return [];
   // A hardware HSM works without the server.
   if (fact.fact === 'proc' && fact.host === host && fact.role !== DEVICE_ROLE)
     return [{ ...fact, state: 'stop', basis: supposed }];

@@ -33,14 +33,12 @@ const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[])
   root: (party, host) => `${party} administers ${host}`,
   provider: (party, host) => `${party} provides ${host}`,
   issuer: (party, issuer) => `${party} runs the identity provider ${issuer}`,
-  sealedmem: (host) => `the provider of ${host} cannot read its memory`,
   account: (party, user) => `${party} can act as ${user}`,
   confined: (party) => `${party} can run only the lockholm command`,
   net: (party, process) => `${party} can reach ${process}`,
   keeper: (party, secret) => `${party} has ${secret}`,
   share: (party, secret) => `${party} has a share of ${secret}`,
   quorum: (secret, k) => `${k} shares yield ${secret}`,
-  approve: (_, group, k, key) => `${k} of ${group} can approve the use of ${key === '-' ? 'any key' : key}`,
   sole: (party, material) => `${party} has the only outside copy of ${material}`,
   chooses: (party, process, mode) =>
     `${party} chooses the program of ${process}${mode === 'auto' ? '' : ', with your consent'}`,
@@ -64,8 +62,7 @@ export function declarationText(text: string): string {
   const [, name = '', list = ''] = /^([a-z]+)\((.*)\)$/s.exec(text) ?? [];
   if (!Object.hasOwn(sentences, name)) return text;
   const fact = name as FactName;
-  // A list of names is in square brackets.
-  const names = list.split(/, (?![^[]*\])/).map(nameText);
+  const names = list.split(', ').map(nameText);
   const isComplete = names.length === Object.keys(vocabulary[fact]).length;
   return isComplete ? capitalize(sentences[fact]?.(...names) ?? text) : text;
 }

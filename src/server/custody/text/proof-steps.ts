@@ -20,7 +20,7 @@ import {
 } from '../../../custody/names.ts';
 import { withoutOpening } from '../../../custody/rules/verdict.ts';
 import { type AccessPath, type AccessStep, stepSentence } from '../collect/callers/access-path.ts';
-import { capitalize, joinWords, partyText } from './party-names.ts';
+import { capitalize, partyText } from './party-names.ts';
 
 /**
  * Returns the steps in the order in which an actor would take them, each once. `calls` has the API calls and
@@ -169,8 +169,6 @@ function factDescription(fact: Fact): string {
         : `${who} has a share of ${thingText(fact.secret)}`;
     case 'quorum':
       return `${fact.k} ${isApprovable(fact.secret) ? 'signatures' : 'shares'} yield ${thingText(fact.secret)}`;
-    case 'approve':
-      return `${fact.k} of ${joinWords(fact.group)} can approve it`;
     case 'sole':
       return `${who} has the only outside copy`;
     case 'proc':

@@ -44,8 +44,7 @@ export const declaredFacts = (declared: readonly Declared[]): readonly Fact[] =>
 
 function fieldValue(fact: FactName, key: string, value: string): unknown {
   const fields: Readonly<Record<string, unknown>> = vocabulary[fact];
-  if (fields[key] === 'count') return Number(value);
-  return fields[key] === 'texts' ? value.split(', ') : value;
+  return fields[key] === 'count' ? Number(value) : value;
 }
 
 /** The names that exist on the server, against which declarations are checked. */
@@ -172,10 +171,6 @@ function checkedFact(
   all: readonly Fact[],
 ): CheckedFact {
   switch (fact.fact) {
-    case 'approve':
-      return {
-        because: 'a declaration enforces no approvals; lockholm custodians set does',
-      };
     case 'party':
       return checkedOwner(fact, parties);
     case 'law':

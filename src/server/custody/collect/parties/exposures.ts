@@ -51,10 +51,7 @@ export interface AccessPeriod {
 export interface MachineAccess {
   /** The parties that could read the machine's memory. */
   readonly memory: readonly string[];
-  /**
-   * The parties that could read its disks. These include the provider of a machine with sealed (confidential)
-   * memory.
-   */
+  /** The parties that could read its disks. */
   readonly disks: readonly string[];
 }
 
@@ -70,11 +67,8 @@ const fullAccess = (parties: readonly string[]): MachineAccess => ({ memory: par
 const partiesAt = (people: People, fact: 'root' | 'provider', host: string): readonly string[] =>
   people.each(fact).flatMap((known) => (known.host === host ? [known.party] : []));
 
-function providerAccess(people: People, host: string): MachineAccess {
-  const providers = partiesAt(people, 'provider', host);
-  const isSealed = people.each('sealedmem').some((fact) => fact.host === host);
-  return { memory: isSealed ? [] : providers, disks: providers };
-}
+const providerAccess = (people: People, host: string): MachineAccess =>
+  fullAccess(partiesAt(people, 'provider', host));
 
 /**
  * Returns who has access to one of the operator's machines. If no root user is declared for it, the
@@ -221,10 +215,9 @@ function fillUndeclaredPeriods(entries: readonly Declarations[]): readonly Decla
     );
     for (const machine of new Set(byMachine.flatMap((each) => [...each.keys()]))) {
       if (kind === 'root' && machine === THIS) continue;
-      const declared = entries.flatMap((entry, index) => {
-        const facts = byMachine[index]?.get(machine);
-        const sealed = factsOfKind(entry.facts, 'sealedmem').filter(({ host }) => host === facts?.[0]?.host);
-        return facts ? { index, facts: [...facts, ...(kind === 'provider' ? sealed : [])] } : [];
+      const declared = byMachine.flatMap((ofEntry, index) => {
+        const facts = ofEntry.get(machine);
+        return facts ? { index, facts } : [];
       });
       let position = 0;
       for (const [index, entry] of entries.entries()) {

@@ -145,7 +145,7 @@ export function peopleFacts(people: People, machine: Machine, tenants: readonly 
     ...accounts(people, machine),
     ...rootFacts(people, machine.host),
     ...keepers(people),
-    ...thieves(machine),
+    ...attackers(machine),
     ...withBasis(assumed('a proxy or a tunnel may lead to it, whatever address it listens on'), {
       fact: 'reachable',
       process: API_PROCESS,
@@ -224,7 +224,7 @@ function keepers(people: People): readonly Fact[] {
  * Returns the three hypothetical attackers: with a stolen server, with a stolen backup, and with root on the
  * running machine.
  */
-const thieves = ({ host }: Machine): readonly Fact[] =>
+const attackers = ({ host }: Machine): readonly Fact[] =>
   withBasis(
     assumed('somebody may take it'),
     party('thief-of-disk', 'nobody'),
