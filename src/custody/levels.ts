@@ -99,13 +99,13 @@ export const levelOf = ({ M, U, P }: Verdicts): Level =>
   worstLevel([levelOfVerdict('M', M), levelOfVerdict('U', U), levelOfVerdict('P', P)]);
 
 /**
- * Parses a level, given as `for-now` or as its words, such as `Yes, until revoked`. Scripts may still use the
- * words of version 0.5.0, which were "Yes, " and the name of the level. Returns undefined for other text.
+ * Parses a level, given as `for-now` or as its words, such as `Yes, until revoked`. Returns undefined for
+ * other text.
  */
 export function parseLevel(text: string): Level | undefined {
   const simplify = (words: string) => words.toLowerCase().replaceAll(/[^a-z]/g, '');
   return levels.find((level) =>
-    [level, levelStyles[level].words, levelText(level), ...(isYes(level) ? [`Yes, ${level}`] : [])]
+    [level, levelStyles[level].words, levelText(level)]
       .map(simplify)
       .includes(simplify(text)),
   );

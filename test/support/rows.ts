@@ -28,5 +28,3 @@ export async function damageRow(
   rows.clearCache();
 }
 
-/** Returns the members of an account's row that make it secured at `time`, after a theft. */
-export const securedAt = (time: number) => ({ secured: time, stolenCredentialsDeleted: time });

@@ -54,6 +54,7 @@ export function approvalBy(names: readonly string[], more: Partial<Statement> = 
     operation: 'RotateSeal',
     input: {},
     effects: [`Act on account ${ACCOUNT}.`],
+    state: '0'.repeat(64),
     requester: 'ana',
     reason: 'a test',
     notAfter: '2026-01-02T00:00:00Z',

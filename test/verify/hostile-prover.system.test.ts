@@ -124,7 +124,7 @@ for (const [name, source, state, onlyNew] of [
   });
 }
 
-test('no excuse hides entries of an export by an earlier version', async () => {
+test('no excuse hides entries of the recorded export', async () => {
   const records = await Array.fromAsync(
     readEvidence(join(import.meta.dirname, '../vectors/log-export.jsonl')),
   );
@@ -133,7 +133,7 @@ test('no excuse hides entries of an export by an earlier version', async () => {
   const starts = rest.flatMap(({ Envelope }, i) => (Envelope?.includes('"AccountDigest"') ? [i] : []));
   for (const [i, start] of starts.slice(0, -1).entries()) {
     const next = starts[i + 1] ?? 0;
-    const check = (entries: readonly Entry[]) => checkRecords([{ ...head, First: 1e6 }, ...entries]);
+    const check = (entries: readonly Entry[]) => checkRecords([{ ...head, From: 1e6 }, ...entries]);
     const emptied = check(rest.toSpliced(start + 1, next - start - 1));
     if (i > 0) await assert.rejects(emptied, /but the server gave 0/);
     else await requireNoticed('the first digest has no entries', emptied, truth);

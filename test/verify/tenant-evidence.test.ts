@@ -120,11 +120,13 @@ test('each change of the evidence is detected', async () => {
     await assert.rejects(check(changed), { name: 'TlogError', message });
 });
 
-test('a file that is cut, is not JSON or has an endless line is refused', async (t) => {
+test('a file that is cut, is not JSON, has another version or has an endless line is refused', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'lockholm-evidence-'));
   t.after(() => rm(folder, { recursive: true }));
   for (const [content, message] of [
-    ['{"Format":"lockholm-log-export/1"}\n{}', /line 2 of .* is incomplete/],
+    ['{"Format":"lockholm-log-export/2"}\n{}', /line 2 of .* is incomplete/],
+    ['{"Format":"lockholm-log-export/1"}\n', /was written by a development version/],
+    ['{"Format":"lockholm-log-export/3"}\n', /was written by a newer version/],
     ['{}\n', /was not written by lockholm audit export/],
     ['{\n', /line 1 of .* is not JSON/],
     [' '.repeat(2 ** 21), /is too long/],
@@ -170,9 +172,9 @@ test('a log that does not extend the saved checkpoint is refused, even under the
     );
 });
 
-test('expiry that an earlier version did not log is incomplete, and fails the check if it took unchecked entries', async () => {
-  const First = entries.at((digests.at(-1) ?? 0) + 1)?.Index;
-  const expired = withEntries(entries.slice(digests.at(-1)), { First });
+test('missing entries without a logged expiry are incomplete, and fail the check if they were unchecked', async () => {
+  const From = entries.at((digests.at(-1) ?? 0) + 1)?.Index;
+  const expired = withEntries(entries.slice(digests.at(-1)), { From });
   const { incomplete, saved } = await check(expired);
   assert.match(incomplete.join(), /records no retention/);
   const old = { ...saved, digest: { leaf: 'ff', to: 1 } };
@@ -216,11 +218,24 @@ test('the recorded report is verified, unless it is changed, incomplete or under
   assert.throws(() => parseSignedReport('{"Pages":[]}'), /was not written by/);
 });
 
+const tree = {
+  sign: async (purpose: 'custody-report', content: Uint8Array) =>
+    sign(null, statementMessage(purpose, hash('sha256', content, 'buffer')), privateKey),
+};
+
+test('a correctly signed report of another version is refused', async () => {
+  const { pages } = parseSignedReport(await readFile(join(vectors, 'signed-report.json'), 'utf8'));
+  for (const [version, message] of [
+    [2, /was written by a development version/],
+    [4, /was written by a newer version/],
+  ] as const) {
+    const Report = JSON.stringify({ ...JSON.parse(pages[0]?.Report ?? ''), version });
+    const page = { Report, ...(await signPage(tree, Report, {})) };
+    assert.throws(() => verifySignedReport([page], keyOf('any')), { name: 'TlogError', message });
+  }
+});
+
 test('pages of two reports cannot be joined, and the warnings of every page are kept', async () => {
-  const tree = {
-    sign: async (purpose: 'custody-report', content: Uint8Array) =>
-      sign(null, statementMessage(purpose, hash('sha256', content, 'buffer')), privateKey),
-  };
   const { pages } = parseSignedReport(await readFile(join(vectors, 'signed-report.json'), 'utf8'));
   async function page(scope: Scope, minutes = 0, log: string = LOG) {
     const note = signedNote({ origin: `lockholm/${SERVER}/${log}`, size: 1, root: Buffer.alloc(32) });

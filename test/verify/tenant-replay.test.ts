@@ -6,14 +6,12 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { registerAudit } from '../../src/cli/commands/audit/index.ts';
 import { type Declaration, declarations } from '../../src/server/platform/service/operator/declarations.ts';
-import type { Statement } from '../../src/verify/approvals/actions.ts';
 import { OPERATIONS_NEEDING_APPROVAL } from '../../src/verify/approvals/approved-operations.ts';
 import type { Rules } from '../../src/verify/approvals/rules.ts';
 import type { Verified } from '../../src/verify/tenant/check.ts';
 import type { EvidenceHeader } from '../../src/verify/tenant/evidence.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { person, signedBy } from '../support/custodians.ts';
-import { readVectors } from '../support/vectors.ts';
 import {
   ACCOUNT,
   type Approval,
@@ -54,7 +52,7 @@ test('an export fails if First is raised and a digest in the middle loses its en
   const log = governed().run(order).digest();
   const [head, ...rest] = (await Array.fromAsync(log.evidence())) as [EvidenceHeader, ...object[]];
   const hidden = rest.filter((record) => !JSON.stringify(record).includes('ProduceOrder'));
-  for (const raised of [{ First: 99 }, { From: 99 }, { First: 99, From: undefined }])
+  for (const raised of [{ First: 99 }, { From: 99 }])
     await fails(
       checkRecords([JSON.parse(JSON.stringify({ ...head, ...raised })), ...hidden]),
       /but the server gave 0/,
@@ -146,11 +144,8 @@ test('former custodians cannot approve an order long after their rules were repl
   await isIncomplete(log.check(saved, true), /its notice is too late/);
 });
 
-test('a digest of an earlier version may lack its entries only if all of them have expired', async () => {
-  const log = plain().expire().call('Decrypt').digest({ start: undefined, journal: undefined });
-  const records = await Array.fromAsync(log.evidence());
-  await verifies(checkRecords(records));
-  await isIncomplete(checkRecords(records.toSpliced(2, 1)), /are missing/);
+test('a digest without its start and the state of the log is refused', async () => {
+  await fails(plain().call('Decrypt').digest({ start: undefined, journal: undefined }).check(), /malformed/);
 });
 
 test('an action without its details does not count as approved', async () => {
@@ -238,31 +233,12 @@ test('an approval needs valid signatures and its quorum, and serves one call of 
   await fails(log.run(approval).check(saved, true), /it was used before/);
 });
 
-test('a statement without AccountId is valid only for the account at the fixed position of its text', async () => {
-  type Case = Pick<Statement, 'action' | 'operation' | 'input' | 'effects'>;
-  const { cases } = readVectors<{ cases: readonly Case[] }>('approval-accounts');
-  assert.equal(cases.length, 4);
-  const signed = (statement: Case) =>
-    approvalBy(['ana', 'ben', ...(statement.action === 'disclose' ? ['dee'] : [])], statement);
-  for (const foreign of cases) {
-    const effects = foreign.effects.map((sentence) => sentence.replace('222222222222', ACCOUNT));
-    await verifies(
-      governed()
-        .run(signed({ ...foreign, effects }))
-        .check(),
-    );
-    for (const statement of [
-      foreign,
-      { ...foreign, effects: [...foreign.effects, ...effects] },
-      { ...foreign, effects, input: { ...foreign.input, AccountId: '222222222222' } },
-    ])
-      for (const event of [foreign.operation, 'OrderApproval', 'ReviewAction'])
-        await fails(
-          governed()
-            .write(event, { approval: signed(statement) })
-            .check(),
-          /for another account/,
-        );
+test('a statement for one account is valid only if its input names that account, whatever its text says', async () => {
+  const effects = [`Content of account ${ACCOUNT} is decrypted for "Court".`];
+  for (const input of [{}, { AccountId: '222222222222' }]) {
+    const approval = approvalBy(['ana', 'ben', 'dee'], { ...ORDER, effects, input: { OrderId: 'one', ...input } });
+    for (const event of ['ProduceOrder', 'OrderApproval', 'ReviewAction'])
+      await fails(governed().write(event, { approval }).check(), /for another account/);
   }
 });
 
@@ -279,7 +255,7 @@ test('a review needs the signature of a reviewer who took no part, under the sam
     assert.deepEqual([reviews, incomplete], [1, []]);
   }
   await isIncomplete(reviewed(governed().run(change).digest().expire(), 'zoe').check(), /check a review/);
-  await isIncomplete(governed().write('ReviewAction', { review: {} }).check(), /check a review/);
+  await fails(governed().write('ReviewAction', { review: {} }).check(), /lacks the approval that it reviews/);
   await fails(
     reviewed(governed(), 'rae', { verdict: 'unjustified' }).check(),
     /review in .* the signature of rae/,

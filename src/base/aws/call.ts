@@ -92,11 +92,8 @@ export interface WebIdentity {
 /** The claims in the token of a temporary credential (docs/internals/formats/session-token.md). */
 export interface SessionClaims {
   readonly accessKeyId: string;
-  /**
-   * The id of the server's key that protects the session token. Tokens of Lockholm 0.2 lack this id, and
-   * count as expired.
-   */
-  readonly key?: number;
+  /** The id of the server's key that protects the session token. */
+  readonly key: number;
   readonly type: 'Root' | 'IAMUser' | 'AssumedRole' | 'FederatedUser';
   readonly account: AccountId;
   /** The unique id of the role or user behind the session; empty for the account's root. */
@@ -119,11 +116,7 @@ export interface SessionClaims {
   /** `operatorCredential` and `person` are inherited from the `Caller` that created the session. */
   readonly operatorCredential?: string;
   readonly person?: SignedInPerson;
-  /**
-   * How the session derives from the person's sign-in. Read it through `personViaOf`, because tokens of
-   * version 0.5.0 lack it. It is not a field of `person`, because a server of that version would copy it from
-   * there into access keys.
-   */
+  /** Present with `person`: how the session derives from the person's sign-in. */
   readonly personVia?: PersonVia;
   /**
    * Present with `person`: the value of the person's revocation counter when the first session was created.

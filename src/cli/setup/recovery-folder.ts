@@ -26,13 +26,12 @@ export const THEFT_TIME = 'theft-reported';
 
 /**
  * Returns when the latest theft that a recovery folder shows was reported, in milliseconds since the epoch,
- * or undefined if it shows none. If the folder shows a theft but not its time, the result is 0. If the time
- * is damaged, the result is infinite, so that every backup counts as earlier.
+ * or undefined if it shows none. If the time is damaged, the result is infinite, so that every backup counts
+ * as earlier.
  */
 export function findKnownTheft(folder: string): number | undefined {
   const path = join(folder, THEFT_TIME);
-  if (existsSync(path)) return Date.parse(readFileSync(path, 'utf8').trim()) || Infinity;
-  return existsSync(join(folder, STOLEN_CREDENTIALS)) ? 0 : undefined;
+  return existsSync(path) ? Date.parse(readFileSync(path, 'utf8').trim()) || Infinity : undefined;
 }
 
 /**

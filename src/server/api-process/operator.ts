@@ -63,7 +63,7 @@ async function serverFacts(apiProcess: MonitoredApiProcess, endpoints: Endpoints
     version: lockholmVersion(),
     // The supervisor's process, because signals must go there.
     processId: process.ppid,
-    settingsFile: process.env.LOCKHOLM_CONFIG,
+    settingsFile: process.env.LOCKHOLM_CONFIG ?? '',
     started: apiProcess.started,
     data: settings.data,
     seal: apiProcess.seal,

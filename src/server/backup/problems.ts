@@ -59,7 +59,6 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
     },
     RecoveryMode: {
       alert: 'RecoveryMode',
-      formerKind: 'Held',
       level: 'unready',
       minutes: 1,
       summary:

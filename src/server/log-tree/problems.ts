@@ -52,7 +52,6 @@ export const logProblems: Problems<WatchedLog, LogState> = {
     },
     AuditLogTruncated: {
       alert: 'AuditLogAltered',
-      formerKind: 'JournalTruncated',
       level: 'critical',
       minutes: 0,
       summary: 'Entries were removed from the end of the audit log before this start.',
@@ -63,7 +62,6 @@ export const logProblems: Problems<WatchedLog, LogState> = {
     },
     AuditLogTampered: {
       alert: 'AuditLogAltered',
-      formerKind: 'JournalTampered',
       level: 'critical',
       minutes: 0,
       summary: 'Events were forged in the database, or removed from it, within the last seven days.',
@@ -114,7 +112,6 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       detect: (_, stored) => witnessProblems(stored, false),
     },
     AuditLogGap: {
-      formerKind: 'JournalGap',
       level: 'warning',
       minutes: 0,
       summary: 'Within the last day the database lost events, and perhaps objects.',

@@ -65,7 +65,7 @@ export interface ServerFacts {
   /** The process to signal in order to stop the server. */
   readonly processId: number;
   /** The absolute path of the configuration file that a reload reads. */
-  readonly settingsFile?: string | undefined;
+  readonly settingsFile: string;
   /** Milliseconds since the epoch. */
   readonly started: number;
   /** Returns the URL that clients use. It is available once the server is listening. */

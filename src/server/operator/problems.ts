@@ -111,7 +111,6 @@ export const serverProblems = {
     },
     AuditLogUnwritable: {
       alert: 'DiskUnwritable',
-      formerKind: 'JournalUnwritable',
       level: 'unready',
       minutes: 1,
       summary: 'The audit log cannot be written, so every call fails.',

@@ -30,10 +30,7 @@ export async function answerProbes(
   problem: 'Sealed' | 'KeyHostUnavailable' | 'Starting' | 'RecoveryMode',
   reason: string | (() => string),
 ): Promise<() => void> {
-  // The alert rules of 0.5.0 call recovery mode `Held`.
-  const kinds = problem === 'RecoveryMode' ? [problem, 'Held'] : [problem];
-  const samples = kinds.map((kind) => `lockholm_problem{kind="${kind}"} 1\n`);
-  const metrics = `# TYPE lockholm_problem gauge\n${samples.join('')}`;
+  const metrics = `# TYPE lockholm_problem gauge\nlockholm_problem{kind="${problem}"} 1\n`;
   const answer = ({ url = '' }: IncomingMessage): Reply => {
     const path = url.split('?')[0];
     if (path === '/livez') return [200, 'ok\n'];

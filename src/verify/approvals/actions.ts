@@ -20,11 +20,8 @@ export type Statement = {
   readonly input: JsonObject;
   /** The sentences that approvers read. */
   readonly effects: readonly string[];
-  /**
-   * A hash of the versions of the data that `effects` describes. Only the server compares it. Statements of
-   * earlier versions lack it.
-   */
-  readonly state?: string;
+  /** A hash of the versions of the data that `effects` describes. Only the server compares it. */
+  readonly state: string;
   readonly requester: string;
   readonly reason: string;
   /** The hash of the approval rules in force; empty for the first rules. */
@@ -56,8 +53,8 @@ export interface ApprovedAction {
   /** Milliseconds since the Unix epoch. */
   readonly time: number;
   /**
-   * The public key (an age recipient) to which the action encrypted its secret. This member is not signed,
-   * and version 0.4.0 did not store it.
+   * The public key (an age recipient) to which the action encrypted its secret, if it did. This member is
+   * not signed.
    */
   readonly recipient?: string;
   readonly review?: Review;

@@ -7,12 +7,11 @@
 import { OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import type { ParsedEvent } from '../log/entry.ts';
 import type { Statement } from './actions.ts';
-import { earlierAccount } from './earlier-statements.ts';
 import type { CoveredAction } from './rules.ts';
 
 /**
- * Maps each operation to the kind of action whose rule applies to it. An operation that the server no longer
- * has MUST stay in this table, because old logs contain it.
+ * Maps each operation to the kind of action whose rule applies to it. If an operation is removed from the
+ * server, it MUST stay in this table, because logs still contain it.
  */
 export const OPERATIONS_NEEDING_APPROVAL: ReadonlyMap<string, CoveredAction> = new Map([
   ['AcceptRows', 'restore'],
@@ -63,7 +62,7 @@ export const isSingleAccount = ({ action, operation }: Pick<Statement, 'action' 
  */
 export const accountProblem = (statement: Statement): string | undefined =>
   isSingleAccount(statement) && typeof statement.input.AccountId !== 'string'
-    ? 'This request does not name its account in AccountId. It was edited, or an earlier version created it.'
+    ? 'This request does not name its account in AccountId. It was edited.'
     : undefined;
 
 /**
@@ -73,8 +72,7 @@ export const accountProblem = (statement: Statement): string | undefined =>
 export function isForAccount(statement: Statement, account: string): boolean {
   if (account === OPERATOR_ACCOUNT) return true;
   const { AccountId } = statement.input;
-  if (AccountId !== undefined) return AccountId === account;
-  return !isSingleAccount(statement) || earlierAccount(statement) === account;
+  return AccountId === undefined ? !isSingleAccount(statement) : AccountId === account;
 }
 
 /**
@@ -85,12 +83,7 @@ export function isExempt({ envelope, body }: ParsedEvent): boolean {
   const input = body?.requestParameters;
   if (envelope.name === 'UpdateAccessKey') return input?.status !== 'Active';
   if (envelope.name === 'ResumeAccount') return input?.dryRun === true;
-  // Two kinds of event need no approval: a repeated PromoteServer, which only completes the first one, and a
-  // ClaimStorage from an earlier version. They are recognized by not being copied to any
+  // A repeated PromoteServer only completes the first one. It is recognized by not being copied to any
   // account's log.
-  return (
-    ['PromoteServer', 'ClaimStorage'].includes(envelope.name) &&
-    envelope.account === OPERATOR_ACCOUNT &&
-    envelope.shared === undefined
-  );
+  return envelope.name === 'PromoteServer' && envelope.account === OPERATOR_ACCOUNT && envelope.shared === undefined;
 }

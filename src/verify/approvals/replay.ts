@@ -154,7 +154,7 @@ export class ApprovalCheck {
   }
 
   /** Merges in the saved state of an earlier check, which ended at this point of the log. */
-  resume({ inForce, enacted, stated, replaced = {}, isWhole, spent, orders }: SavedReplay): void {
+  resume({ inForce, enacted, stated, replaced, isWhole, spent, orders }: SavedReplay): void {
     const later = [...this.#rules.enacted];
     this.#rules.enacted.clear();
     for (const name of [...enacted, ...later]) this.#rules.enacted.add(name);
@@ -221,8 +221,10 @@ export class ApprovalCheck {
 
   #addUnapproved(event: ParsedEvent, name: string): void {
     const { envelope, body } = event;
-    // Earlier versions logged a review without the statement that its signature covers.
-    if (envelope.name === 'ReviewAction') this.#leaveUnchecked('review', name);
+    if (envelope.name === 'ReviewAction') {
+      if (body !== undefined) throw new TlogError('mismatch', `${name} lacks the approval that it reviews`);
+      this.#leaveUnchecked('review', name);
+    }
     if (!OPERATIONS_NEEDING_APPROVAL.has(envelope.name)) return;
     if (body === undefined) {
       if (ALWAYS_NEED_APPROVAL.includes(envelope.name)) this.skip();

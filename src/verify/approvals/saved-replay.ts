@@ -12,7 +12,7 @@ export const replaySchema = Type.Object({
   /** The rules that the last digest (a log entry that summarizes an account's entries) stated. */
   stated: Type.Optional(Type.String()),
   /** When each former set of rules was replaced, in milliseconds since the Unix epoch. */
-  replaced: Type.Optional(Type.Record(Type.String(), Type.Number())),
+  replaced: Type.Record(Type.String(), Type.Number()),
   /** Whether the checks have covered every entry since the account was created, or since the first rules. */
   isWhole: Type.Boolean(),
   /** The id of the event that used each approval, keyed by `<account>/<approval id>`. */

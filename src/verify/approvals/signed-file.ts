@@ -34,7 +34,7 @@ const statementSchema = Type.Object(
     operation: Type.String({ pattern: '^[A-Za-z]{1,64}$' }),
     input: Type.Unsafe<JsonObject>(Type.Object({})),
     effects: Type.Array(Type.String(), { minItems: 1 }),
-    state: Type.Optional(Type.String({ pattern: '^[0-9a-f]{64}$' })),
+    state: Type.String({ pattern: '^[0-9a-f]{64}$' }),
     requester: Type.String({ maxLength: 64 }),
     reason: prose,
     rules: Type.String({ maxLength: 64 }),

@@ -29,12 +29,9 @@ export type AccountDigest = {
   readonly hash: string;
   /** The leaf hash of the previous digest's entry; empty for the first. */
   readonly previous: string;
-  /**
-   * A lower bound on the indexes of the digest's entries. Digests of earlier versions have neither this nor
-   * `journal`.
-   */
-  readonly start?: number;
-  readonly journal?: LoggedServerState;
+  /** A lower bound on the indexes of the digest's entries. */
+  readonly start: number;
+  readonly journal: LoggedServerState;
 };
 
 /** The state of the audit log and of the approval rules at the time when a digest was written. */
@@ -69,8 +66,7 @@ export function isDigested(entry: WithEnvelope): boolean {
   if (envelopeIncludes(entry, FAILED) && !envelopeIncludes(entry, SHARED)) return false;
   if (!isOwnEvent(entry)) return true;
   const { name, account, resources } = parseEnvelope(entry);
-  // `CounterSessionClosed` occurs only in logs of version 0.4.0 and earlier.
-  if (name === ACCOUNT_DIGEST || name === 'CounterSessionClosed') return false;
+  if (name === ACCOUNT_DIGEST) return false;
   return resources.every((arn) => accountInArn(arn) === account);
 }
 
@@ -96,7 +92,6 @@ export function parseDigest(entry: Pick<EntryBytes, 'body'>): AccountDigest {
   const { from, to, count, hash, previous, start, journal } = data;
   if (!(isCount(from) && isCount(to) && isCount(count) && count <= to - from)) throw malformed;
   if (!(isHash(hash) && (previous === '' || isHash(previous)))) throw malformed;
-  if (start === undefined && journal === undefined) return { from, to, count, hash, previous };
   if (!(isCount(start) && from <= start && count <= to - start && isJournalState(journal))) throw malformed;
   return { from, to, count, hash, previous, start, journal };
 }

@@ -32,7 +32,7 @@ export type PolicyDecision = Refusal | Pick<Refusal, 'statements'>;
 
 /**
  * One use of a KMS key: the key's ARN, and the id of its material. For a key in an HSM, `n` numbers the use
- * within the HSM's `session`. Otherwise `n` is 0, except in logs of version 0.4.0 and earlier.
+ * within the HSM's `session`. Otherwise `n` is 0.
  */
 export interface EnvelopeUse {
   readonly key: string;

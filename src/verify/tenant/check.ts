@@ -56,7 +56,7 @@ export interface Verified extends Readonly<EntrySummary>, Readonly<ApprovalCheck
   readonly acceptedLoss: string | undefined;
   /**
    * Whether the server reports that it refuses some of the account's database rows, because they contradict
-   * the audit log. Earlier versions reported this only in the evidence's first record, which no proof covers.
+   * the audit log.
    */
   readonly hasRefusedRows: boolean;
   /** What the operator has done since the saved check, or in the whole log if no check was saved. */
@@ -120,7 +120,7 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
     );
   const earlier = explainBeginning(head, chain, journal);
   loss ??= acceptLoss(saved && findExpiry(head, chain, saved), expected);
-  const savedRules = expected.saved?.replay?.stated;
+  const savedRules = expected.saved?.replay.stated;
   const incomplete = [
     ...(earlier === 'unexplained' ? [unexplained(chain.tally)] : []),
     ...chain.gaps.map(
@@ -140,10 +140,10 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
     incomplete,
     earlier: earlier === 'unexplained' ? undefined : earlier,
     acceptedLoss: loss,
-    hasRefusedRows: chain.hasRefusedRows || head.HasRefusedRows === true,
+    hasRefusedRows: chain.hasRefusedRows,
     actions: actions.listed,
     unlistedActions: Object.fromEntries(actions.unlisted),
-    hasNewRules: savedRules !== undefined && savedRules !== journal?.rules,
+    hasNewRules: savedRules !== undefined && savedRules !== journal.rules,
     saved: {
       v: 1,
       account: head.Account,
@@ -211,19 +211,17 @@ function findRestore(
 function explainBeginning(
   { First, From }: EvidenceHeader,
   { missingBefore, isLinked, hasSkipped }: DigestChain,
-  journal: LoggedServerState | undefined,
+  journal: LoggedServerState,
 ): Verified['earlier'] | 'unexplained' {
   // `First` is the index before which the server claims that entries have expired, and `From` is the index
-  // before which `--new` left entries out. Earlier versions raised `First` instead of sending `From`, and
-  // their digests lack `journal`, the logged state of the audit log.
-  const leftOut = From ?? First;
-  if (journal !== undefined && From !== undefined && First > journal.first)
+  // before which `--new` left entries out.
+  if (First > journal.first)
     throw mismatch(
       `the server says that the entries before ${First} have expired, but its log says that it has all from ${journal.first} on`,
     );
   if (missingBefore === 0) return undefined;
-  if (isLinked && !hasSkipped && missingBefore <= leftOut) return 'checked';
-  return journal?.expiry && missingBefore <= journal.expiry.first ? journal.expiry : 'unexplained';
+  if (isLinked && !hasSkipped && missingBefore <= From) return 'checked';
+  return journal.expiry && missingBefore <= journal.expiry.first ? journal.expiry : 'unexplained';
 }
 
 const unexplained = ({ since }: EntrySummary): string =>

@@ -195,16 +195,15 @@ export class DigestChain {
       this.hasSkipped = digest.previous !== '' && digest.from > (this.#saved?.digest.to ?? Infinity);
       this.#link(digest.previous);
     }
-    if (digest.journal) this.#approvals.beginDigest(digest.journal.rules, digest.name);
+    this.#approvals.beginDigest(digest.journal.rules, digest.name);
     this.#open = digest;
   }
 
   #close({ name, from, to, start, count, hash: expected, journal, sum, given, leaf }: OpenDigest): void {
     // Accept a digest without its entries if they have expired or were left out. Only a prefix of the log can
     // be missing, so all digests before it must lack their entries too.
-    if (given === 0 && count > 0 && this.tally.entries === 0 && (start ?? from) < beginOf(this.#head)) {
-      // Without `start`, the entries can be far younger than `from`, so all of them must have expired.
-      this.missingBefore = start === undefined ? to : start + 1;
+    if (given === 0 && count > 0 && this.tally.entries === 0 && start < beginOf(this.#head)) {
+      this.missingBefore = start + 1;
       this.hasSkipped ||= this.isLinked;
       this.#approvals.skip();
     } else if (given !== count || sum.digest('hex') !== expected) {
@@ -214,16 +213,16 @@ export class DigestChain {
           : `it covers ${count} entries, but the server gave ${given}`;
       throw mismatch(`your entries do not match the digest in ${name}: ${problem}`);
     }
-    if (journal) this.#approvals.endDigest(journal.rules, name, given > 0);
+    this.#approvals.endDigest(journal.rules, name, given > 0);
     this.#link(leaf.toString('hex'));
   }
 
   #link(leaf: string): void {
     if (leaf !== this.#saved?.digest.leaf) return;
     this.isLinked = true;
-    if (this.#saved.replay) this.#approvals.resume(this.#saved.replay);
+    this.#approvals.resume(this.#saved.replay);
   }
 }
 
 /** Returns the index at which the evidence claims to begin. */
-export const beginOf = ({ First, From = 0 }: EvidenceHeader): number => Math.max(First, From);
+export const beginOf = ({ First, From }: EvidenceHeader): number => Math.max(First, From);

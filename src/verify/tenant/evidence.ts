@@ -6,7 +6,7 @@ import Type, { type Static, type TSchema } from 'typebox';
 import { parseAs, SchemaError } from '../../base/text/schema.ts';
 import { TlogError } from '../../base/tlog/error.ts';
 
-export const EVIDENCE_FORMAT = 'lockholm-log-export/1';
+export const EVIDENCE_FORMAT = 'lockholm-log-export/2';
 
 const index = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
 const text = (maxLength: number) => Type.String({ maxLength });
@@ -23,15 +23,13 @@ export const schemas = {
     LogKey: text(512),
     /** The server's claim that the entries before this index have expired. */
     First: index,
-    /** The entries before this index were left out, because only new entries were requested. */
-    From: Type.Optional(index),
+    /** The entries before this index were left out, because only new entries were requested, or 0. */
+    From: index,
     /** The last checkpoints of the server's earlier logs. A restore begins a new log. */
     Earlier: Type.Array(Type.String()),
     /** The current rules for multi-party approval, as JSON text. */
     Rules: Type.Optional(text(64 * 1024)),
     EarlierRules: Type.Optional(Type.Array(text(64 * 1024), { maxItems: 64 })),
-    /** Whether the server refuses some of the account's database rows, because they contradict the log. */
-    HasRefusedRows: Type.Optional(Type.Boolean()),
     /** The size of the tenant's saved checkpoint. `Consistency` proves that the new checkpoint extends it. */
     OldSize: Type.Optional(index),
     Consistency: proof,

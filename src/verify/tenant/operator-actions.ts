@@ -9,11 +9,8 @@ import type { JsonObject } from '../../base/text/json.ts';
 import type { ApprovedAction, Review } from '../approvals/actions.ts';
 import type { ParsedEvent } from '../log/entry.ts';
 
-/**
- * The events that only summarise the account's own calls. No version after 0.4.0 writes
- * `CounterSessionClosed`.
- */
-const ROUTINE = ['CallsThrottled', 'CounterSessionClosed'];
+/** The events that only summarise the account's own calls. */
+const ROUTINE = ['CallsThrottled'];
 
 /** The events that a legal order produces for each object that it discloses. */
 const PER_ITEM = ['OrderItemDisclosed', 'OrderKeyUsed'];

@@ -17,7 +17,7 @@ export const savedSchema = Type.Object({
    * which that digest's range ends.
    */
   digest: Type.Object({ leaf: Type.String(), to: Type.Integer() }),
-  /** The state of the check of multi-party approvals. Earlier versions did not save it. */
-  replay: Type.Optional(replaySchema),
+  /** The state of the check of multi-party approvals. */
+  replay: replaySchema,
 });
 export type SavedLogCheck = Static<typeof savedSchema>;

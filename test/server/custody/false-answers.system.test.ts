@@ -75,7 +75,7 @@ test('an order reaches an operator under a jurisdiction that contains it, is par
     ['USA', 'US'],
     ['us', 'US'],
     ['United States', 'US'],
-    // Earlier versions accepted any text.
+    // A configuration file can have any text.
     ['Germny', 'US'],
   ] as const)
     assert.equal(await level(`${government} government`, operatorUnder(law)), 'for-ever', law);

@@ -8,7 +8,7 @@ import type { Answers } from '../../../src/cli/setup/declared-answers.ts';
 import { ISSUED } from '../../../src/server/platform/audit/views/deliveries.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';
-import { overwriteRow, securedAt } from '../../support/rows.ts';
+import { overwriteRow } from '../../support/rows.ts';
 import { reporterOf } from './collected.ts';
 import { Operator, trustIssuer } from './declaring.ts';
 
@@ -112,6 +112,6 @@ test('the thief of a copy has no key of an issuer, so it reads nothing new in a 
   await trustIssuer(kms, 'new.example.com', Arn);
   const ask = async () => (await reporterOf(kms, company().given()).ask('past thief', Arn)).level;
   assert.equal(await ask(), 'for-now');
-  await overwriteRow(rows, 'account', ACCOUNT, { id: ACCOUNT, created: 0, ...securedAt(clock.time - 500) });
+  await overwriteRow(rows, 'account', ACCOUNT, { id: ACCOUNT, created: 0, secured: clock.time - 500 });
   assert.equal(await ask(), 'no');
 });

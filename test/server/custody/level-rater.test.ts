@@ -102,10 +102,10 @@ test('the main parties hide nobody who can read, and every answer is well formed
 
 test('a level is parsed from its name or its words, and Not known fails every check', () => {
   assert.deepEqual(
-    ['Yes, for ever', 'Yes, for now', 'for-now', 'Yes, permanently', 'Only through you', 'yes', ''].map(
+    ['Yes, until revoked', 'for-now', 'Yes, permanently', 'Only through you', 'yes', ''].map(
       parseLevel,
     ),
-    ['for-ever', 'for-now', 'for-now', 'for-ever', 'only-through', undefined, undefined],
+    ['for-now', 'for-now', 'for-ever', 'only-through', undefined, undefined],
   );
   assert.deepEqual(
     levels.filter((level) => failsLimit(level, 'for-ever')),

@@ -10,7 +10,7 @@ import { theftSummary } from '../../../src/server/custody/theft/text.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { recordExport } from '../../../src/server/services/kms/index.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
-import { overwriteRow, securedAt } from '../../support/rows.ts';
+import { overwriteRow } from '../../support/rows.ts';
 import { importing } from '../services/kms/importing.ts';
 import { sourcesOf } from './collected.ts';
 
@@ -47,7 +47,7 @@ test('the HSM original of a stolen key is listed, and so is a later import of th
   const stolen = await importKey(bytes, '00000000000000a1');
   await rows.commit(await reportTheft(rows, nextDay()));
   await recordStolenSealEnded(rows, async () => ({ rotated: nextDay() }));
-  await overwriteRow(rows, 'account', ACCOUNT, { ...account, ...securedAt(nextDay()) });
+  await overwriteRow(rows, 'account', ACCOUNT, { ...account, secured: nextDay() });
   nextDay();
   const again = await importKey(bytes);
   await importKey(randomBytes(32), '00000000000000b2');

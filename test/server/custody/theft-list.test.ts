@@ -19,7 +19,7 @@ import { bucketTable } from '../../../src/server/services/s3/index.ts';
 import { newUploadId } from '../../../src/server/services/s3/model/multipart/upload-ids.ts';
 import { policyOf } from '../../support/any-service.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION, startKms } from '../../support/kms.ts';
-import { deleteRow, overwriteRow, securedAt } from '../../support/rows.ts';
+import { deleteRow, overwriteRow } from '../../support/rows.ts';
 import { type Given, sourcesOf, withCredential } from './collected.ts';
 
 const kms = await startKms();
@@ -31,7 +31,7 @@ await overwriteRow(rows, 'account', ACCOUNT, account);
 const nextDay = (): number => (clock.time += DAY_MS);
 const report = async () => rows.commit(await reportTheft(rows, nextDay()));
 const rotate = () => endStolenSeal(rows, nextDay());
-const secure = () => overwriteRow(rows, 'account', ACCOUNT, { ...account, ...securedAt(nextDay()) });
+const secure = () => overwriteRow(rows, 'account', ACCOUNT, { ...account, secured: nextDay() });
 const steal = () => report().then(rotate);
 
 async function listed(given?: Given): Promise<readonly string[]> {

@@ -38,7 +38,7 @@ async function checkDigests(entries: AsyncIterable<JournalEntry>, account: strin
   let from = 0;
   let previous = '';
   return own.filter(isDigest).map((entry) => {
-    const { start = Number.NaN, journal, ...digest } = parseDigest(entry);
+    const { start, journal, ...digest } = parseDigest(entry);
     const { to } = digest;
     const covered = own.filter((one) => from <= one.index && one.index < to && isDigested(one));
     const hash = digestHash(covered.map(({ envelope }) => leafHash(envelope)));
@@ -54,7 +54,7 @@ test('digests cover each entry once, also if two nodes publish at once, and an i
   const a = site.tree();
   const b = site.tree({ historyFile: new HistoryFile(folder.path) });
   const { journal, store } = site.node;
-  await Promise.all([site.write(600), site.write(3, OTHER), site.write(1, ACCOUNT, 'CounterSessionClosed')]);
+  await Promise.all([site.write(600), site.write(3, OTHER)]);
   await Promise.all([a.publish(0), b.publish(0)]);
   await site.write(2);
   await a.beforeAction('request', testRules);

@@ -35,7 +35,7 @@ import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { newCall } from '../../support/calls.ts';
 import { ACCOUNT, root } from '../../support/kms.ts';
 import { localEngine } from '../../support/local-engine.ts';
-import { damageRow, overwriteRow, securedAt } from '../../support/rows.ts';
+import { damageRow, overwriteRow } from '../../support/rows.ts';
 import { ignore } from '../backup/in-memory.ts';
 import { temporaryDatabase, temporaryRows } from '../platform/database/temporary.ts';
 
@@ -50,7 +50,7 @@ async function setUp(t: TestContext, secured?: number) {
   await overwriteRow(rows, 'account', account, {
     id: account,
     created: 1,
-    ...(secured && securedAt(secured)),
+    secured,
   });
   await overwriteRow(rows, 'access-key', 'key', { account, type: 'Root', status: 'Active', created: 5 });
   await rows.commit(await reportTheft(rows, 2));
@@ -133,10 +133,10 @@ test('the owner can keep the role of its administrators, and is told no step tha
   assert.equal((await secure({ KeepRights: RightsDigest })).IsSecured, true);
 });
 
-/** The row of the account has a securing without a deletion, and `count` stolen access keys are left. */
-async function securedWithoutDeletion(t: TestContext, count: number) {
+/** The account is not secured, and has `count` stolen access keys. */
+async function withStolenKeys(t: TestContext, count: number) {
   const rows = await temporaryRows(t);
-  await overwriteRow(rows, 'account', account, { id: account, created: 1, secured: 5, sessionsSince: 5 });
+  await overwriteRow(rows, 'account', account, { id: account, created: 1 });
   await rows.commit(await reportTheft(rows, 2));
   await recordStolenSealEnded(rows, async () => ({ rotated: 3 }));
   const key = { account, type: 'Root', status: 'Active', created: 4 };
@@ -155,16 +155,13 @@ async function securedWithoutDeletion(t: TestContext, count: number) {
   return { rows, call, secure };
 }
 
-test('a securing that has deleted no credentials does not count, and the owner can repeat it', async (t) => {
-  const { rows, secure } = await securedWithoutDeletion(t, 2);
+test('an account is secured only by a call that follows the deletion of its stolen credentials', async (t) => {
+  const { rows, secure } = await withStolenKeys(t, 2);
   const isUnsecured = async () => {
     const { value } = (await rows.get(accountTable, account)) ?? assert.fail();
     return (await findUnsecuredAccounts(rows, [value])).ids.has(account);
   };
   assert.ok(await isUnsecured());
-  // An owner who no longer has a recovery key must be able to commit `CreateRecoveryKey`.
-  const caller = { ...root(account), accessKeyId: 'used' };
-  await checkCredential({ rows, sessionKeys: () => assert.fail(), isDev: false }, caller, []);
   const { Deleted, RightsDigest } = await secure({});
   assert.equal(Deleted.length, 2);
   assert.equal(await rows.get(accessKeyTable, 'stolen-1'), undefined);
@@ -174,7 +171,7 @@ test('a securing that has deleted no credentials does not count, and the owner c
 });
 
 test('the audit event lists a bounded number of deleted credentials, the active ones first', async (t) => {
-  const { call, secure } = await securedWithoutDeletion(t, 301);
+  const { call, secure } = await withStolenKeys(t, 301);
   await secure({});
   const { deleted, deletedCredentials: listed } = call.record.responseElements ?? {};
   assert.ok(Array.isArray(listed));
@@ -187,7 +184,7 @@ async function suspendedAccount(t: TestContext, secured?: number, restored: Part
     id: account,
     name: 'shop',
     created: 1,
-    ...(secured && securedAt(secured)),
+    secured,
     suspendedBy: 'restore',
   });
   await overwriteRow(rows, restoreTable.name, RESTORE_ROW, {

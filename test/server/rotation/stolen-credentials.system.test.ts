@@ -102,7 +102,6 @@ test('a restore of a backup that records only an earlier theft is not up to date
   await site.server().stop();
   await mkdir(path('safe'));
   await copyFile(path('seal'), path('safe/seal'));
-  await writeFile(path('safe/credentials.stolen'), '');
   const restore = async (name: string, reported: string) => {
     await writeFile(path('safe/theft-reported'), `${reported}\n`);
     return run(0, 'backup', 'restore', path('repo'), '--data', path(name), '--seal', path('safe/seal'));

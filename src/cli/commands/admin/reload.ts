@@ -25,7 +25,7 @@ export function registerReload(program: Command): void {
     if (file !== undefined) {
       // Ignore a failure here, because the reload may be what fixes a server that cannot report its status.
       const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
-      if (status?.SettingsFile !== undefined) await requireSameFile(file, status.SettingsFile);
+      if (status !== undefined) await requireSameFile(file, status.SettingsFile);
     }
     const reloaded = await callOperator(data, 'ReloadSettings', {});
     if (reloaded.Changed.includes('on-demand-backups')) await awaitSandbox(data);

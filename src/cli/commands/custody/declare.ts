@@ -207,11 +207,6 @@ const ownAccounts = ({ facts }: Pick<DeclarationsFile, 'facts'>): readonly strin
 async function settingsFileOf(data: string): Promise<string> {
   const running = await callOperatorIfRunning(data, 'GetStatus', {});
   if (running === undefined) return resolve(DEFAULT_FILE);
-  if (running.SettingsFile === undefined)
-    throw new Failure(
-      'The server runs an earlier release. Name its configuration file with --config.',
-      EXIT_USAGE,
-    );
   if (basename(running.SettingsFile) === DEFAULT_FILE || isSettingsFile(running.SettingsFile))
     return running.SettingsFile;
   throw new Failure(

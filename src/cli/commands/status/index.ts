@@ -167,7 +167,7 @@ function theftText({ Theft }: Status, data: string): readonly string[] {
 const problemsText = ({ Problems, Theft }: Pick<Status, 'Problems' | 'Theft'>): readonly string[] =>
   Problems.length === 0
     ? [Theft?.UnsecuredAccounts ? 'none besides the theft' : 'none']
-    : Problems.flatMap(({ Kind, Alert = Kind, Level, Summary, Detail, Advice }) => [
+    : Problems.flatMap(({ Kind, Alert, Level, Summary, Detail, Advice }) => [
         `${Alert === Kind ? Kind : `${Alert}/${Kind}`} (${Level}): ${Detail}`,
         ...`${Summary} ${Advice}`.split(/(?<=\.) /).map((sentence) => `  ${sentence}`),
       ]);

@@ -55,7 +55,7 @@ function warningOf({ key, size, time, disagrees }: WitnessState, newest: number)
  * only the time.
  */
 export function checkpointAge({ time, journalEntries, checkpoint }: Report['validAt']): string {
-  if (checkpoint?.time === undefined) return 'of unknown age';
+  if (checkpoint === undefined) return 'of unknown age';
   const seconds = Math.max(0, Math.ceil((Date.parse(time) - Date.parse(checkpoint.time)) / 1000));
   const entries = journalEntries - Number(checkpoint.note.split('\n')[1]);
   return `${seconds} s${entries > 0 ? ` and ${entries} entries` : ''} behind this report`;

@@ -18,7 +18,7 @@ import type { Assumption } from './assumptions.ts';
 import type { Cost, Figure } from './cost.ts';
 
 export const REPORT_FORMAT = 'lockholm-custody-report';
-export const REPORT_VERSION = 2;
+export const REPORT_VERSION = 3;
 
 /** A period in which a party could have copied a key material. */
 export interface Exposure {
@@ -108,8 +108,8 @@ export interface SubjectReport {
   readonly state?: string;
   /** Caveats: why an answer is not known, what it does not cover, and what to do. */
   readonly notes: readonly string[];
-  /** The notes that the answers depend on. Reports of version 0.5.0 lack this member. */
-  readonly assumptions?: readonly string[];
+  /** The notes that the answers depend on. */
+  readonly assumptions: readonly string[];
   /** A hash that equivalent subjects share. They have the same `rows`, except for their exposure periods. */
   readonly group: string;
   /** The answer for each party. The parties that are shown by default come first. */
@@ -165,8 +165,8 @@ export interface ReportCheckpoint {
   readonly note: string;
   /** The log's verifier key. */
   readonly key: string;
-  /** When it was signed. Earlier versions did not record it. */
-  readonly time?: string;
+  /** When it was signed. */
+  readonly time: string;
   /** The names of the witnesses (external servers) that cosigned it. */
   readonly witnesses: readonly string[];
 }

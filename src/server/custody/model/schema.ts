@@ -97,7 +97,7 @@ const subject = object({
   arrangements: list(Type.Enum(arrangements)),
   state: Type.Optional(text),
   notes: list(text),
-  assumptions: Type.Optional(list(text)),
+  assumptions: list(text),
   group: text,
   exposed: list(ref('exposure')),
   paths: list(object({ party: text, origin: text, steps: list(step), isCertain: flag })),
@@ -136,7 +136,7 @@ export function reportSchema(): object {
         journalEntries: count,
         logHead: Type.String({ pattern: '^(?:[0-9a-f]{64})?$' }),
         checkpoint: Type.Optional(
-          object({ note: text, key: text, time: Type.Optional(time), witnesses: list(text) }),
+          object({ note: text, key: text, time, witnesses: list(text) }),
         ),
       }),
       host: text,

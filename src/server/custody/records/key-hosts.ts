@@ -26,8 +26,8 @@ export interface KeyHost {
   readonly host: string;
   /** Whether it was reached at an address of the server's own machine. */
   readonly isLocal: boolean;
-  /** When a server first used it. Absent if that was under 0.4.0. */
-  readonly admitted?: number;
+  /** When a server first used it. */
+  readonly admitted: number;
   /** When the key host's last root key was replaced. Absent while it has the current root key. */
   readonly until?: number;
   /** Whether its pre-shared key may have been taken in a reported theft. */
@@ -108,7 +108,7 @@ export async function readKeyHosts(rows: Rows, observed: SealObservation): Promi
 
 /** Returns the key hosts for the register of machines. A key host has no ID, so its name identifies it. */
 export const registeredKeyHosts = (keyHosts: KeyHosts | undefined): readonly RegisteredMachine[] =>
-  (keyHosts?.all ?? []).map(({ host, admitted = null, until }) => ({
+  (keyHosts?.all ?? []).map(({ host, admitted, until }) => ({
     kind: 'key-host',
     id: host,
     owner: 'operator',
@@ -168,10 +168,9 @@ function withOwnHost(
   const known = hosts.find((each) => each.host === host);
   const isLater = known === undefined && theft?.rotated !== undefined;
   const isStolen = theft !== undefined && known?.theft !== theft.reported && !isLater;
-  const admitted = known === undefined ? time : known.admitted;
   const own = {
     ...{ host, isLocal, keyId, generation },
-    ...(admitted !== undefined && { admitted }),
+    admitted: known?.admitted ?? time,
     ...(theft && { theft: theft.reported }),
   };
   return {

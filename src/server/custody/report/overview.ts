@@ -93,12 +93,9 @@ export function askHint(subject: SubjectReport): readonly string[] {
       ];
 }
 
-/**
- * Returns the assumptions about individual subjects on which the overview's answers depend. A report of
- * version 0.5.0 does not mark its assumptions, so all its notes are returned.
- */
+/** Returns the assumptions about individual subjects on which the overview's answers depend. */
 export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] => [
-  ...new Set(subjects.flatMap(({ notes, assumptions }) => assumptions ?? notes)),
+  ...new Set(subjects.flatMap(({ assumptions }) => assumptions)),
 ];
 
 /** Returns the total monthly cost. A key or HSM that several subjects use counts once. */

@@ -6,8 +6,6 @@
  */
 
 import type { Exposure, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
-import { LevelRater } from '../rate/level-rater.ts';
-import { rateEverybody } from '../rate/rating.ts';
 
 /** The part of an actor's detailed results (its "row") that all subjects of a group share. */
 type SharedRow = Omit<RowReport, 'exposed'>;
@@ -90,9 +88,7 @@ function runsOf(ids: readonly string[], order: ReadonlyMap<string, number>): rea
 
 /** Reverses `packReport`. Throws TypeError if a subject's group is missing. */
 export function unpackReport({ groups: packedGroups, subjects, ...report }: PackedReport): Report {
-  const groups = new Map(
-    Object.entries(packedGroups).map(([id, group]) => [id, withAnswers(group, report.validAt.time)]),
-  );
+  const groups = new Map(Object.entries(packedGroups));
   const ids = report.backups.map(({ id }) => id);
   const places = new Map(ids.map((id, index) => [id, index]));
   const inRun = ([first, last]: Run) => ids.slice(places.get(first), (places.get(last) ?? -1) + 1);
@@ -112,16 +108,6 @@ export function unpackReport({ groups: packedGroups, subjects, ...report }: Pack
     }),
   };
 }
-
-/**
- * Computes a group's answers if it has none. Reports that were signed by version 0.2 have `rows` and `facts`,
- * but no `answers`.
- */
-const withAnswers = (group: Group, at: string): Group => ({
-  ...group,
-  answers:
-    group.answers ?? rateEverybody(new LevelRater({ facts: { at, facts: group.facts } }, group.judged)),
-});
 
 /** Adds to each actor's row the periods in which its parties could have copied the material. */
 export const withExposures = (

@@ -7,13 +7,14 @@
  */
 import { hash } from 'node:crypto';
 import type { ReportCustodyResponse } from '../../../base/aws/shapes/lockholm.ts';
+import { developmentDataMessage } from '../../../base/development-data.ts';
 import { isObject } from '../../../base/text/json.ts';
 import { isStatementSigned, openCheckpoint } from '../../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../../base/tlog/error.ts';
 import type { VerifierKey } from '../../../base/tlog/note.ts';
 import { mergedAssumptions } from '../model/assumptions.ts';
 import type { ReportTree } from '../model/checkpoint.ts';
-import type { Report } from '../model/report.ts';
+import { REPORT_VERSION, type Report } from '../model/report.ts';
 import { type PackedReport, unpackReport } from './packed.ts';
 
 const FORMAT = 'lockholm-signed-custody-report/1';
@@ -64,6 +65,21 @@ export function parseSignedReport(text: string): {
 }
 
 /**
+ * Parses a page whose signature is valid. Throws TlogError if the page has another version, because the same
+ * values can mean something else there.
+ */
+function parsePage(text: string): Report {
+  const page = JSON.parse(text);
+  if (page.version === REPORT_VERSION) return unpackReport(page as PackedReport);
+  throw new TlogError(
+    'malformed',
+    page.version > REPORT_VERSION
+      ? 'the report was written by a newer version of Lockholm'
+      : developmentDataMessage('the report'),
+  );
+}
+
+/**
  * Verifies that the key signed each page and its checkpoint, and that no page is missing. Throws TlogError.
  */
 export function verifySignedReport(pages: readonly SignedPage[], key: VerifierKey) {
@@ -78,7 +94,7 @@ export function verifySignedReport(pages: readonly SignedPage[], key: VerifierKe
     if (scope.after !== last?.next || (last && (last.next === undefined || !isSame)))
       throw mismatch('does not continue the report');
     last = scope;
-    const report = unpackReport(JSON.parse(Report) as PackedReport);
+    const report = parsePage(Report);
     return { report, checkpoint: openCheckpoint(report.validAt.checkpoint?.note ?? '', key) };
   });
   for (const [i, { report, checkpoint }] of verified.entries()) {

@@ -60,7 +60,7 @@ export const announceRootRecipient = ({ rows, clockGuard }: Pick<OperatorParts, 
       const account = assertDefined(parseAccountId(AccountId), 'account id');
       // Keep the recipient that the custodians have confirmed so far, because it still applies if the account
       // objects.
-      const confirmed = await findFirstRecipient(rows, account, time);
+      const confirmed = await findFirstRecipient(rows, account);
       const current = { ...(confirmed && { confirmed }), ...recipientAt(stored?.value, time) };
       const effective = call.time + NOTICE_DAYS * DAY_MS;
       call.record.resources.push(...call.record.owners.map(rootArn));

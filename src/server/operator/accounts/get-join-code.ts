@@ -8,7 +8,6 @@ import { accountId, structure, text } from '../../../base/aws/operator-shapes.ts
 import { validationError } from '../../../base/errors.ts';
 import { assertDefined, parseAccountId } from '../../../base/ids.ts';
 import type { ApprovedAction } from '../../../verify/approvals/actions.ts';
-import { earlierRecipient } from '../../../verify/approvals/earlier-statements.ts';
 import { listActions } from '../../platform/service/custodians/actions.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { OperatorParts } from '../parts.ts';
@@ -69,7 +68,7 @@ export const getJoinCode = (parts: OperatorParts) =>
   });
 
 /** Returns the recipient to which an action encrypted a join file, if it did. */
-export function recipientOf({ statement, recipient }: ApprovedAction): string | undefined {
+function recipientOf({ statement, recipient }: ApprovedAction): string | undefined {
   if (statement.operation === 'CreateAccount') return String(statement.input.Recipient);
-  return statement.operation === 'CreateAccessKey' ? (recipient ?? earlierRecipient(statement)) : undefined;
+  return statement.operation === 'CreateAccessKey' ? recipient : undefined;
 }

@@ -39,7 +39,7 @@ export const rulesText = ({
   ...(cosignatures === undefined ? [] : [`An approved action waits for ${cosignatures} of the witnesses.`]),
 ];
 
-export const settingsText = (settings: JsonObject = {}): readonly string[] =>
+export const settingsText = (settings: JsonObject): readonly string[] =>
   Object.keys(settings)
     .sort()
     .map((key) => {

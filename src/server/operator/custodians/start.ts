@@ -13,9 +13,6 @@ import type { ApiProcessRows } from '../../platform/database/rows-contract.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import { type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import type { Domain } from '../../rotation/domain-keys/domain.ts';
-import { DEFAULT_GRACE_DAYS } from '../../settings/objects.ts';
-import { namesOf } from '../../settings/row.ts';
-import { NO_SIGN_IN } from '../../settings/sign-in.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { keyOfStored, settingRows } from '../../settings/table.ts';
 import { loadRules } from './gate.ts';
@@ -84,18 +81,7 @@ export async function openCustodians(
     adoptions.run(async () => {
       const stored = await loadRules(parts);
       if (stored === undefined) return undefined;
-      const { settings: signed = {}, serial } = stored.value;
-      // Rules from before these settings existed implicitly approve their defaults: no hardware HSMs, volume
-      // host, public URL, issuer keys or SSO, and the default grace period.
-      const settings: JsonObject = {
-        devices: [],
-        'volume-host': null,
-        'objects-grace-days': DEFAULT_GRACE_DAYS,
-        'public-url': null,
-        'web-identity-keys': [],
-        ...Object.fromEntries(Object.entries(NO_SIGN_IN).map(([name, value]) => [namesOf(name).key, value])),
-        ...signed,
-      };
+      const { settings, serial } = stored.value;
       approved = settings;
       const fixed = settingsNeedingApproval.filter(({ storedKey: key }) => key !== ROOTS && key in settings);
       live.override(Object.fromEntries(fixed.map(({ storedKey: key, name }) => [name, settings[key]])));

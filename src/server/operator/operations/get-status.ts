@@ -73,18 +73,16 @@ const output = structure(
     ),
     /** Everything that needs the operator, the most urgent first. */
     Problems: listOf(
-      structure({ Kind: text, Alert: text, Level: text, Summary: text, Detail: text, Advice: text }, [
-        'Alert',
-      ]),
+      structure({ Kind: text, Alert: text, Level: text, Summary: text, Detail: text, Advice: text }),
     ),
-    /** The ids of the disks that the problem `DiskLow` is about. Version 0.5.0 does not report them. */
+    /** The ids of the disks that the problem `DiskLow` is about. */
     LowDisks: listOf(text),
     /** The server's certificates and trusted CAs. `Source` names the setting and its files. */
     Certificates: listOf(structure({ Use: text, Source: text, Expires: text })),
     /** The default Region in generated client profiles. */
     ClientRegion: text,
     DataFolder: text,
-    /** The configuration file that a reload reads. It need not exist. Version 0.5.0 does not report it. */
+    /** The configuration file that a reload reads. It need not exist. */
     SettingsFile: text,
     /** `s3://BUCKET/PREFIX at ENDPOINT`, if the content of objects is not in the data folder. */
     ObjectBucket: text,
@@ -177,8 +175,6 @@ const output = structure(
     'PendingRenewal',
     'Rotation',
     'Sandbox',
-    'SettingsFile',
-    'LowDisks',
     'SignIn',
     'Theft',
   ],
@@ -242,7 +238,7 @@ export const getStatus = (parts: OperatorParts) =>
           ),
         ClientRegion: server.region,
         DataFolder: server.data,
-        ...(server.settingsFile !== undefined && { SettingsFile: server.settingsFile }),
+        SettingsFile: server.settingsFile,
         ...(server.objectBucket !== undefined && { ObjectBucket: server.objectBucket }),
         ...(diskProblem === undefined ? {} : { DiskProblem: diskProblem }),
         Seal: {

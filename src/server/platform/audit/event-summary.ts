@@ -17,17 +17,8 @@ export function personIn(body: ParsedEvent['body']): SignedInPerson | undefined 
   return isComplete ? { issuer, name, subject } : undefined;
 }
 
-/**
- * Returns how the person obtained the credentials. Events of version 0.5.0 have no `personVia`, so it is
- * inferred from the type of the caller. For a role session from `AssumeRole` it is unknown, because the event
- * looks the same whether a sign-in or an access key began the chain of sessions.
- */
-function personViaIn({ personVia, type, sessionContext }: JsonObject): PersonVia {
-  if (personVia === 'sign-in' || personVia === 'access-key') return personVia;
-  if (type === 'WebIdentityUser') return 'sign-in';
-  if (type !== 'AssumedRole') return 'access-key';
-  return 'webIdFederationData' in Object(sessionContext) ? 'sign-in' : 'unknown';
-}
+/** Returns how the person obtained the credentials. Every event that names a person has `personVia`. */
+const personViaIn = ({ personVia }: JsonObject): PersonVia => (personVia === 'sign-in' ? 'sign-in' : 'access-key');
 
 export function summarize({ envelope, body }: ParsedEvent): EventSummary {
   const identity = body?.userIdentity ?? {};

@@ -18,9 +18,7 @@ import { defineTable } from '../database/table.ts';
 import { entityArn, type User } from './directory/entity.ts';
 import { type CredentialOrigin, credentialOriginOf } from './people.ts';
 
-/**
- * A stored access key. Keys that were created before `operatorCredential` was introduced lack that member.
- */
+/** A stored access key. */
 export interface AccessKey extends CredentialOrigin {
   readonly account: AccountId;
   /** The ARN of the account's root, or the ARN that the user had when the key was created. */

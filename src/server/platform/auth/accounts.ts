@@ -33,8 +33,6 @@ export interface Account {
    * When the owner last secured the account after a server theft, in milliseconds since the epoch (theft.ts).
    */
   readonly secured?: number;
-  /** When the owner last deleted the stolen credentials, in milliseconds since the epoch (theft.ts). */
-  readonly stolenCredentialsDeleted?: number;
   /** Sessions that were issued before this time are refused. In milliseconds since the epoch. */
   readonly sessionsSince?: number;
   /** Milliseconds since the epoch. */

@@ -23,7 +23,7 @@ import { defineTable } from '../database/table.ts';
 export interface PersonRow extends SignedInPerson {
   /** The account of the first session, whose storage limit the row counts against. */
   readonly account: AccountId;
-  /** The most recent earlier names, oldest first. Version 0.5.0 recorded none. */
+  /** The most recent earlier names, oldest first. Absent if the name has never changed. */
   readonly formerNames?: readonly string[];
   readonly firstSignIn: number;
   /** The time of the last sign-in, which is updated at most once a day. */

@@ -22,7 +22,7 @@ import { findPersonRow, isEndedByRemoval, personTable } from './people.ts';
 import type { SessionKeys } from './session.ts';
 import { expired, unrecognized } from './signature-errors.ts';
 import { hasSessionEnded } from './signer.ts';
-import { derivesFromRecoveryKey, getTheft, isSecured, stolenBefore } from './theft.ts';
+import { derivesFromRecoveryKey, getTheft, hasBegunSecuring, isSecured } from './theft.ts';
 
 export interface RevocationParts {
   readonly rows: Rows;
@@ -104,9 +104,6 @@ async function checkConsoleKey(rows: Rows, rowId: string): Promise<RowsChange> {
 async function isReservedForOwner(rows: Rows, caller: Caller, account: Account) {
   const theft = await getTheft(rows);
   if (theft === undefined || isSecured(theft, account)) return false;
-  // The lock lasts from the owner's first call until the confirmation. An account whose confirmation does not
-  // count is not locked, because its owner may need another root access key to get a recovery key.
-  const { sessionsSince = 0, secured = 0 } = account;
-  if (sessionsSince < stolenBefore(theft) || secured >= stolenBefore(theft)) return false;
+  if (!hasBegunSecuring(theft, account)) return false;
   return !(await derivesFromRecoveryKey(rows, theft, account.id, caller));
 }

@@ -38,18 +38,15 @@ const MAX_DURATIONS_MS: Readonly<Record<SessionClaims['type'], number>> = {
  */
 export type SessionKeys = readonly { readonly id: number; readonly created: number }[];
 
-/** Claims that name their session key. */
-export type KeyedClaims = SessionClaims & { readonly key: number };
-
 /** Returns the session token. The claims are encoded, not encrypted, so the client can read them. */
 export const encodeSession = (claims: SessionClaims): string =>
   PREFIX + Buffer.from(JSON.stringify(claims)).toString('base64url');
 
 /** Adds a padding claim, so that the token has at least `minimumSize` characters. */
 export function padSession(
-  claims: Omit<KeyedClaims, 'accessKeyId'>,
+  claims: Omit<SessionClaims, 'accessKeyId'>,
   minimumSize: number,
-): Omit<KeyedClaims, 'accessKeyId'> {
+): Omit<SessionClaims, 'accessKeyId'> {
   const missing = minimumSize - encodeSession({ accessKeyId: 'ASIA0000000000000000', ...claims }).length;
   // Base64 encodes three bytes as four characters.
   return missing > 0 ? { ...claims, padding: ' '.repeat(Math.ceil((missing * 3) / 4)) } : claims;
@@ -80,11 +77,12 @@ export function decodeSession(token: string): SessionClaims | undefined {
 
 /** Checks only the claims that are read before signature verification, which then authenticates the rest. */
 function isSessionClaims(value: unknown): value is SessionClaims {
-  const { accessKeyId, type, account, source, issued, expires } = (value ?? {}) as Partial<
+  const { accessKeyId, key, type, account, source, issued, expires } = (value ?? {}) as Partial<
     Record<string, unknown>
   >;
   return (
     typeof accessKeyId === 'string' &&
+    typeof key === 'number' &&
     typeof type === 'string' &&
     Object.hasOwn(MAX_DURATIONS_MS, type) &&
     typeof account === 'string' &&
@@ -104,7 +102,7 @@ export function isSessionLive(
   claims: SessionClaims,
   [current, previous]: SessionKeys,
   now: number,
-): claims is KeyedClaims {
+): boolean {
   const issued = claims.issued * 1000;
   const expires = claims.expires * 1000;
   const maxDuration = MAX_DURATIONS_MS[claims.source === '' ? 'Root' : claims.type];
@@ -125,7 +123,7 @@ export interface NewSession {
 /** Issues temporary credentials with a new access key id. The caller MUST have authorised the claims. */
 export async function newSession(
   engine: Engine,
-  claims: Omit<KeyedClaims, 'accessKeyId'>,
+  claims: Omit<SessionClaims, 'accessKeyId'>,
 ): Promise<NewSession> {
   const complete = { accessKeyId: newAccessKeyId('ASIA'), ...claims };
   const token = encodeSession(complete);

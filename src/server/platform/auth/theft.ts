@@ -42,7 +42,7 @@ export interface Theft {
   readonly authority?: string;
 }
 
-type AccountTimes = Pick<Account, 'created' | 'secured' | 'stolenCredentialsDeleted'>;
+type AccountTimes = Pick<Account, 'created' | 'secured'>;
 
 const theftTable = settingTable.as<Theft>();
 const ROW_ID = 'theft';
@@ -89,18 +89,20 @@ export const stolenBefore = ({ rotated = Infinity }: Theft): number => rotated;
 
 /**
  * Returns the time until which the attacker can act in the account. It is infinite until the account is
- * secured. A securing counts only if the account also records the deletion of the stolen credentials.
+ * secured.
  */
-export function accessEnded(theft: Theft, account: AccountTimes): number {
-  const { created, secured = 0 } = account;
+export function accessEnded(theft: Theft, { created, secured = 0 }: AccountTimes): number {
   const rotated = stolenBefore(theft);
   if (created >= rotated) return rotated;
-  return secured >= rotated && hasDeletedStolenCredentials(theft, account) ? secured : Infinity;
+  return secured >= rotated ? secured : Infinity;
 }
 
-/** Whether the owner has deleted the account's stolen credentials since the rotation. */
-export const hasDeletedStolenCredentials = (theft: Theft, account: AccountTimes): boolean =>
-  (account.stolenCredentialsDeleted ?? 0) >= stolenBefore(theft);
+/**
+ * Whether the owner has begun to secure the account since the rotation. The first call of `SecureAccount`
+ * deletes the stolen credentials and sets `sessionsSince` in one commit, and nothing else sets that member.
+ */
+export const hasBegunSecuring = (theft: Theft, { sessionsSince = 0 }: Pick<Account, 'sessionsSince'>): boolean =>
+  sessionsSince >= stolenBefore(theft);
 
 /** Whether the attacker has lost access to the account. */
 export const isSecured = (theft: Theft, account: AccountTimes): boolean =>

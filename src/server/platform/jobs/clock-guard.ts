@@ -32,10 +32,8 @@ export interface ClockDoubt {
   readonly known: number;
   /** The clock reading after the latest jump. */
   readonly seen: number;
-  /**
-   * The sum of the jumps, in milliseconds. It is absent in rows that were written before version 0.3.0.
-   */
-  readonly ahead?: number;
+  /** The sum of the jumps, in milliseconds. */
+  readonly ahead: number;
   /** Set if the clock jumped under a running process. */
   readonly wasRunning?: true;
 }
@@ -43,14 +41,14 @@ export interface ClockDoubt {
 /**
  * A jump whose pause has ended without an operator's confirmation. The clock may still be ahead by that much.
  */
-type Unconfirmed = Required<Pick<ClockDoubt, 'seen' | 'ahead'>>;
+type Unconfirmed = Pick<ClockDoubt, 'seen' | 'ahead'>;
 
 interface GuardRow {
   /**
    * The unconfirmed jumps, oldest first. They are stored separately, so that an object lock is extended only
-   * by the jumps after it began. Older releases stored their sum as a single jump.
+   * by the jumps after it began.
    */
-  readonly unconfirmed?: readonly Unconfirmed[] | Unconfirmed;
+  readonly unconfirmed?: readonly Unconfirmed[];
   readonly doubt: ClockDoubt | null;
   /** The last clock reading, updated hourly; 0 if there is none. */
   readonly known: number;
@@ -63,23 +61,21 @@ const STORE_EVERY_MS = 3_600_000;
 const MAX_PAUSE_MS = 7 * DAY_MS;
 const MAX_UNCONFIRMED = 64;
 
-const aheadOf = ({ known, seen, ahead = seen - known }: ClockDoubt): number => ahead;
-
 /** Returns the clock reading at which destruction resumes. */
-export const pausedUntil = (doubt: ClockDoubt): number => doubt.seen + Math.min(aheadOf(doubt), MAX_PAUSE_MS);
+export const pausedUntil = (doubt: ClockDoubt): number => doubt.seen + Math.min(doubt.ahead, MAX_PAUSE_MS);
 
 /** Whether the doubt continues after the pause, until an operator confirms or corrects the clock. */
 export const needsOperator = (doubt: ClockDoubt): boolean =>
-  doubt.wasRunning ?? aheadOf(doubt) > MAX_PAUSE_MS;
+  doubt.wasRunning ?? doubt.ahead > MAX_PAUSE_MS;
 
 /** Returns the state of an existing doubt after the new clock reading `now`. */
 function advance(doubt: ClockDoubt, row: GuardRow, now: number): Omit<GuardRow, 'known'> {
   const step = now - Math.max(row.known, doubt.seen);
-  const next = Math.abs(step) > DAY_MS ? { ...doubt, seen: now, ahead: aheadOf(doubt) + step } : doubt;
-  const isCorrected = aheadOf(next) <= DAY_MS || now - next.known <= DAY_MS;
+  const next = Math.abs(step) > DAY_MS ? { ...doubt, seen: now, ahead: doubt.ahead + step } : doubt;
+  const isCorrected = next.ahead <= DAY_MS || now - next.known <= DAY_MS;
   if (isCorrected) return { doubt: null };
   if (now < pausedUntil(next) || needsOperator(next)) return { doubt: next };
-  const jumps = [row.unconfirmed ?? [], { seen: next.seen, ahead: aheadOf(next) }].flat();
+  const jumps = [...(row.unconfirmed ?? []), { seen: next.seen, ahead: next.ahead }];
   return { doubt: null, unconfirmed: joinOldest(jumps) };
 }
 
@@ -94,7 +90,7 @@ function joinOldest(jumps: readonly Unconfirmed[]): readonly Unconfirmed[] {
 }
 
 const sumAfter = (since: number, jumps: GuardRow['unconfirmed'] = []): number =>
-  [jumps].flat().reduce((sum, { seen, ahead }) => (since < seen ? sum + ahead : sum), 0);
+  jumps.reduce((sum, { seen, ahead }) => (since < seen ? sum + ahead : sum), 0);
 
 /** A time, in milliseconds since the epoch, that has certainly been reached even if the clock has jumped. */
 export type TrustedTime = number & { readonly trusted: unique symbol };
@@ -216,7 +212,7 @@ export class ClockGuard {
         ...before,
         known,
         seen: now,
-        ahead: Math.max(now - since, before ? aheadOf(before) : 0),
+        ahead: Math.max(now - since, before?.ahead ?? 0),
       };
       await this.#rows.commit(guardTable.upsert(ROW_ID, row, { ...row?.value, doubt, known: now }));
     });

@@ -17,11 +17,6 @@ export interface ProblemText {
    * A shared alert of which this problem is one cause. By default, a problem has an alert of its own name.
    */
   readonly alert?: SharedAlert;
-  /**
-   * The problem's name in 0.4.0. The metric also reports this name, so that alert rules copied from that
-   * version still fire.
-   */
-  readonly formerKind?: string;
   readonly level: (typeof problemLevels)[number];
   /** How long the problem must last before its alert fires. */
   readonly minutes: number;

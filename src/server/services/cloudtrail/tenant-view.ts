@@ -13,9 +13,6 @@ import type { JournalEntry } from '../../platform/audit/contract.ts';
 /** Returns an event as its account may see it, or undefined if it is hidden. */
 export function tenantView(event: ParsedEvent): ParsedEvent | undefined {
   const { type, name, errorCode, shared } = event.envelope;
-  // Hide these counts of key uses. In earlier versions they included uses under a legal order, of which the
-  // tenant may not be notified yet.
-  if (name === 'CounterSessionClosed') return undefined;
   // Hide digests, the periodic hashes of an account's events. They serve only verification, and would add an
   // event to every minute of a search.
   if (name === ACCOUNT_DIGEST && type === 'LockholmEvent') return undefined;

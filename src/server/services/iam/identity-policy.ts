@@ -1,6 +1,6 @@
 /**
  * Validates new identity-based policies. The order of checks and the messages are AWS's, as reported by IAM
- * clients. Stored policies are not revalidated, because earlier versions were more lenient.
+ * clients.
  */
 
 import {

@@ -29,6 +29,7 @@ async function approve(change: Partial<Statement>): Promise<string> {
     operation: 'AcknowledgeClock',
     input: {},
     effects: ['Do it.'],
+    state: '0'.repeat(64),
     requester: 'ana',
     reason: 'a test',
     ...change,

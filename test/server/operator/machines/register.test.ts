@@ -26,7 +26,7 @@ const noLinks: LinkParts = {
 
 async function setUp(t: TestContext) {
   const rows = await temporaryRows(t);
-  const keyHosts = async () => ({ all: [{ host: 'vault', isLocal: false, until: 9000 }] });
+  const keyHosts = async () => ({ all: [{ host: 'vault', isLocal: false, admitted: 8000, until: 9000 }] });
   async function run(parts: Partial<Parameters<typeof listMachines>[0]> = {}) {
     const operation = listMachines({ ...noLinks, rows, keyHosts, ...parts });
     return (await operation.run({}, newCall(), null)) as OperatorOutput<'ListMachines'>;
@@ -61,7 +61,7 @@ test('the rows of 0.4.0 are listed, without the dates that they lack', async (t)
   });
   const own = { account: ACCOUNT, id: 'machine_own', host: '203.0.113.2', added: 2000, givenUp: 3000 };
   await overwriteRow(rows, 'hsm-machine', `${ACCOUNT}/machine_own`, own);
-  assert.deepEqual(await list('key-host'), ['vault vault replaced - 9']);
+  assert.deepEqual(await list('key-host'), ['vault vault replaced 8 9']);
   assert.deepEqual(await list('volume-host'), ['old a,b given-up - -', 'new a,b not-connected - -']);
   assert.deepEqual(await list('hsm-host'), ['lost hsms given-up - -', 'kept early,late not-connected - -']);
   assert.deepEqual(await list('tenant-hsm-host'), [

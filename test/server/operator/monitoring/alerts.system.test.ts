@@ -249,7 +249,6 @@ test('the metrics are valid, documented and without input of tenants, and every 
   const { AdminEndpoint } = await callOperator(server.data, 'GetStatus', {});
   const input = await (await fetch(`${AdminEndpoint}/metrics`)).text();
   execFileSync('promtool', ['check', 'metrics'], { input });
-  assert.match(input, /^lockholm_problem\{kind="JournalTampered"\} 0$/m, 'the rules of 0.4.0 watch this');
   assert.doesNotMatch(input, /chosen|"000000000000|cluster-/);
   assert.deepEqual(
     input.match(/(?<=^# TYPE )\w+/gm)?.sort(),

@@ -53,14 +53,10 @@ interface Vector {
   readonly leaf: string;
 }
 
-for (const [version, file, count] of [
-  [1, 'journal-events', 6],
-  [2, 'journal-events-2', 7],
-] as const)
-  describe(`event vectors of version ${version}`, () => {
-    const { vectors } = readVectors<{ vectors: readonly Vector[] }>(file);
-    it('are all there', () => assert.equal(vectors.length, count));
-    for (const { name, facts: given, written = version === 2, ...vector } of vectors) {
+describe('event vectors', () => {
+ const { vectors } = readVectors<{ vectors: readonly Vector[] }>('journal-events');
+ it('are all there', () => assert.equal(vectors.length, 7));
+    for (const { name, facts: given, written = true, ...vector } of vectors) {
       const envelope = Buffer.from(vector.envelope);
       const body = Buffer.concat([hex(vector.salt), Buffer.from(vector.body)]);
       const bodyHash = hash('sha256', body, 'hex');

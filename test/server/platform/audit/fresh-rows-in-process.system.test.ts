@@ -202,17 +202,6 @@ test('only a read that covers a changed row waits for the journal', async (t) =>
   await assert.rejects(rows.scan(table, 'a/', { limit: 9 }), /a\/1 is missing/);
 });
 
-test('numbered changes of commit 3af76ff0 count in the order of their numbers, and once', async (t) => {
-  const { start, append } = await setUp(t);
-  for (const [sequence, state] of [
-    [2, ABSENT],
-    [1, 'old'],
-    [1, 'old'],
-  ] as const)
-    await append(authenticator, { sequence, rows: [[table.name, 'a', state]] });
-  assert.deepEqual(await (await start()).fresh.compare(), []);
-});
-
 test('an entry that is appended without the key revives no row, and is noticed', async (t) => {
   const { store, start, append } = await setUp(t);
   const { rows } = await start();
@@ -224,7 +213,7 @@ test('an entry that is appended without the key revives no row, and is noticed',
   await store.commit({ put: [row] });
   await append(
     { ...authenticator, authenticate: async () => [Buffer.alloc(32)] },
-    { sequence: 99, rows: [[table.name, 'a', stateOf(row)]] },
+    { rows: [[table.name, 'a', stateOf(row)]] },
   );
   const next = await start();
   await assert.rejects(next.rows.get(table, 'a'), /is revived/);

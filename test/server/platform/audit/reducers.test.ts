@@ -173,18 +173,20 @@ describe('a digest', () => {
       { ...own, resources: [FOREIGN_KEY] },
       false,
     ],
-    ['leaves out counters', { ...own, name: 'CounterSessionClosed' }, false],
     ['leaves out digests', { ...own, name: 'AccountDigest' }, false],
   ] as const)
     it(what, () => assert.equal(isDigested(stored(changes)), expected));
 
   it('is refused if its start or the state of its journal is impossible', () => {
-    const earlier = { from: 2, to: 5, count: 2, hash: '0'.repeat(64), previous: '' };
     const journal = { first: 0, rules: '' };
-    const digest = { ...earlier, start: 3, journal };
+    const digest = { from: 2, to: 5, count: 2, hash: '0'.repeat(64), previous: '', start: 3, journal };
     const parse = (additionalEventData: JsonObject) => parseDigest(stored({ additionalEventData }));
-    assert.deepEqual([earlier, digest].map(parse), [earlier, digest]);
+    assert.deepEqual(parse(digest), digest);
     for (const change of [
+      { start: null },
+      { journal: null },
+      { count: 4 },
+      { hash: 'x' },
       { start: 1 },
       { start: 4 },
       { journal: { ...journal, first: -1 } },

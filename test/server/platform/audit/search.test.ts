@@ -114,11 +114,10 @@ test('pages that run out of time neither repeat nor skip an event, and too many 
   await journal.close();
 });
 
-test("a tenant sees neither key counters nor other accounts' resources in the server's own events", async (t) => {
+test("a tenant does not see other accounts' resources in the server's own events", async (t) => {
   const journal = await openJournal(await temporaryFolder(t), options);
   const resource = `arn:aws:iam::${OTHER}:root`;
   for (const changes of [
-    { name: 'CounterSessionClosed' },
     { name: 'CallsThrottled', additionalEventData: { groups: [{ resource, calls: 3 }] } },
     {
       name: 'Change',

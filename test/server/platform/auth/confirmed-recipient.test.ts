@@ -16,21 +16,16 @@ import { overwriteRow } from '../../../support/rows.ts';
 import { temporaryRows } from '../database/temporary.ts';
 
 const NOW = (30 * DAY_MS) as TrustedTime;
-const approved = (operation: string, Recipient: string) => ({
-  id: operation === 'CreateAccount' ? '1' : '2',
-  value: { accounts: [FIRST_ACCOUNT], time: 0, statement: { operation, input: { Recipient } } },
+const rows = await temporaryRows({ after });
+await overwriteRow(rows, actionTable.name, '1', {
+  accounts: [FIRST_ACCOUNT],
+  time: 0,
+  statement: { operation: 'CreateAccount', input: { Recipient: 'first' } },
 });
 
-const rows = await temporaryRows({ after });
-for (const { id, value } of [
-  approved('CreateAccount', 'first'),
-  approved('AnnounceRootRecipient', 'announced'),
-])
-  await overwriteRow(rows, actionTable.name, id, value);
-
-async function confirmedWith(value: RootRecipient, time = NOW): Promise<string | undefined> {
+async function confirmedWith(value: RootRecipient): Promise<string | undefined> {
   await overwriteRow(rows, recipientTable.name, FIRST_ACCOUNT, value);
-  return findConfirmedRecipient(rows, FIRST_ACCOUNT, time);
+  return findConfirmedRecipient(rows, FIRST_ACCOUNT, NOW);
 }
 
 test('a recipient to which the account objected is never confirmed', async () => {
@@ -38,9 +33,9 @@ test('a recipient to which the account objected is never confirmed', async () =>
   assert.equal(await confirmedWith({ recipient: 'first', confirmed: 'first' }), 'first');
 });
 
-test('if version 0.3.0 left no record of how an announcement ended, neither recipient is confirmed', async () => {
-  for (const recipient of ['first', 'announced']) assert.equal(await confirmedWith({ recipient }), undefined);
-  assert.equal(await confirmedWith({ recipient: 'first' }, DAY_MS as TrustedTime), 'first');
+test('before the first announcement, only the recipient that the account was created with is confirmed', async () => {
+  assert.equal(await confirmedWith({ recipient: 'first' }), 'first');
+  assert.equal(await confirmedWith({ recipient: 'other' }), undefined);
 });
 
 test('an announcement that took effect ends the confirmation of the earlier recipient', async () => {

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { createHmac, hash, randomUUID } from 'node:crypto';
 import { after, describe, test } from 'node:test';
 import aws4 from 'aws4';
-import type { Caller } from '../../../../src/base/aws/call.ts';
+import type { Caller, SessionClaims } from '../../../../src/base/aws/call.ts';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { type AccountId, FIRST_ACCOUNT, type Region, rootArn } from '../../../../src/base/ids.ts';
 import { newUserAccessKey } from '../../../../src/server/platform/auth/access-keys.ts';
@@ -14,7 +14,7 @@ import type { Authenticator, FormAuthenticator } from '../../../../src/server/pl
 import { ConsoleSessions } from '../../../../src/server/platform/auth/console-sessions.ts';
 import { DevAuthenticator, type DevParts } from '../../../../src/server/platform/auth/dev/authenticator.ts';
 import { entityArn } from '../../../../src/server/platform/auth/directory/entity.ts';
-import { type KeyedClaims, newSession } from '../../../../src/server/platform/auth/session.ts';
+import { newSession } from '../../../../src/server/platform/auth/session.ts';
 import {
   MalformedSessionToken,
   SignatureMismatch,
@@ -61,7 +61,7 @@ async function userKey() {
   };
 }
 
-async function roleSession(more: Partial<KeyedClaims> = {}) {
+async function roleSession(more: Partial<SessionClaims> = {}) {
   const role = await createEntity(rows, 'role', randomUUID());
   const { claims, secret, token } = await newSession(engine, {
     key: sessionKey.id,

@@ -22,12 +22,6 @@ test('a token and its secret match docs/internals/formats/session-token.md', () 
   assert.throws(() => sessionSecret(keys, 2, claimsBytes(vector.token)), { code: 'unknown-domain-key' });
 });
 
-test('a token of Lockholm 0.2 counts as expired', () => {
-  const claims = decodeSession(vector.withoutKey.token);
-  assert.ok(claims);
-  assert.equal(isSessionLive(claims, [{ id: 1, created: 0 }], claims.issued * 1000), false);
-});
-
 // Times are in hours. Key 3 replaced key 1 at hour 100.
 for (const [name, key, type, source, issued, expires, now, isLive] of [
   ['a user session of 36 hours', 3, 'IAMUser', 'AIDA', 100, 136, 135, true],
@@ -66,6 +60,7 @@ test('malformed session tokens are refused', () => {
     // Base64 decoding would skip this character.
     `${vector.token}\u0120`,
     ...[
+      { key: undefined },
       { source: undefined },
       { source: {} },
       { source: '\0' },

@@ -87,14 +87,6 @@ describe('the last known time in the store', () => {
     assert.equal(await isLockedOn(17, 0, 17), false);
   });
 
-  it('reads an older row that has the sum of the jumps', async () => {
-    const unconfirmed = { seen: START, ahead: 3 * DAY_MS };
-    await overwriteRow(rows, 'setting', 'clock-guard', { doubt: null, known: START, unconfirmed });
-    assert.equal(await guard().trustedTime(START, 0), START - 3 * DAY_MS);
-    await trustedAfter(2, 3, 4);
-    assert.equal(await guard().unconfirmedMs(), 5 * DAY_MS);
-  });
-
   it('forgets none of very many jumps', async () => {
     await trustedAfter(0);
     for (let day = 0; day < 280; day += 4) await trustedAfter(day + 2, day + 3, day + 4);
@@ -131,12 +123,6 @@ describe('the last known time in the store', () => {
 
   it('follows a clock that is corrected days after its jump', async () => {
     assert.equal(await trustedAfter(0, 365, 366, 367, 2), 2);
-  });
-
-  it('ends a doubt that commit 3af76ff0 has stored', async () => {
-    const doubt = { known: START, seen: START + 2 * DAY_MS };
-    await overwriteRow(rows, 'setting', 'clock-guard', { doubt, known: START });
-    assert.deepEqual([await trustedAfter(3), await trustedAfter(4)], [0, 4]);
   });
 
   for (const [days, resumed] of [

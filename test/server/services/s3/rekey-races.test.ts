@@ -8,7 +8,7 @@ import { toObstacle } from '../../../../src/server/services/s3/model/rekey/obsta
 import { getBucket } from '../../../../src/server/services/s3/model/rows.ts';
 import { element } from '../../../support/any-service.ts';
 import { ACCOUNT, root } from '../../../support/kms.ts';
-import { deleteRow, overwriteRow, securedAt } from '../../../support/rows.ts';
+import { deleteRow, overwriteRow } from '../../../support/rows.ts';
 import {
   backup,
   clock,
@@ -135,6 +135,6 @@ test('an upload that began before its account was secured after a theft gets a n
   const isRekeyed = async () => (await rekey('begun', {})).includes('<Rekeyed>1<');
   await overwriteRow(rows, 'account', ACCOUNT, { id: ACCOUNT, created: 0 });
   assert.equal(await isRekeyed(), false);
-  await overwriteRow(rows, 'account', ACCOUNT, { id: ACCOUNT, created: 0, ...securedAt(++clock.time) });
+  await overwriteRow(rows, 'account', ACCOUNT, { id: ACCOUNT, created: 0, secured: ++clock.time });
   assert.deepEqual([await isRekeyed(), await isRekeyed()], [true, false]);
 });

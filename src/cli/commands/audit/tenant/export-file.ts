@@ -3,12 +3,23 @@
  * docs/internals/formats/evidence.md.
  */
 import { createReadStream } from 'node:fs';
+import { developmentDataMessage } from '../../../../base/development-data.ts';
 import { isObject } from '../../../../base/text/json.ts';
 import { TlogError } from '../../../../base/tlog/error.ts';
 import { EVIDENCE_FORMAT, type Evidence } from '../../../../verify/tenant/evidence.ts';
 
 /** The maximum length of a line. An audit log entry takes at most 360 KiB. */
 const LINE_MAX = 1024 * 1024;
+
+/** Throws TlogError unless the first record of the file has the format that this version writes. */
+function requireFormat(record: unknown, path: string): void {
+  const format = isObject(record) ? record.Format : undefined;
+  if (format === EVIDENCE_FORMAT) return;
+  if (format === 'lockholm-log-export/1') throw new TlogError('malformed', developmentDataMessage(path));
+  if (typeof format === 'string' && format.startsWith('lockholm-log-export/'))
+    throw new TlogError('malformed', `${path} was written by a newer version of Lockholm`);
+  throw new TlogError('malformed', `${path} was not written by lockholm audit export`);
+}
 
 export async function* readEvidence(path: string): Evidence {
   let rest = '';
@@ -27,8 +38,7 @@ export async function* readEvidence(path: string): Evidence {
     rest = lines.pop() ?? '';
     for (const line of lines) {
       const record = parse(line);
-      if (number === 0 && !(isObject(record) && record.Format === EVIDENCE_FORMAT))
-        throw new TlogError('malformed', `${path} was not written by lockholm audit export`);
+      if (number === 0) requireFormat(record, path);
       yield record;
       number += 1;
     }

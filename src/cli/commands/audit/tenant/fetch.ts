@@ -64,7 +64,7 @@ async function fetchHead(client: Client, saved: SavedLogCheck | undefined, onlyN
   // checkpoint's last digest already records the expiry of all entries before `First`.
   const { First } = await call(client, 'GetCheckpoint', { Nonce });
   const { Rules, EarlierRules } = await call(client, 'GetCustodianRules', {});
-  const { Account, Note, LogKey, Earlier, HasRefusedRows } = await call(client, 'GetCheckpoint', {
+  const { Account, Note, LogKey, Earlier } = await call(client, 'GetCheckpoint', {
     Fresh: true,
   });
   const given = { Format: EVIDENCE_FORMAT, Account, Nonce, Note, LogKey, First, From: 0, Earlier };
@@ -75,7 +75,6 @@ async function fetchHead(client: Client, saved: SavedLogCheck | undefined, onlyN
       Consistency: [],
       ...(Rules && { Rules }),
       ...(EarlierRules && { EarlierRules }),
-      ...(HasRefusedRows && { HasRefusedRows }),
     },
     'the server’s checkpoint',
   );

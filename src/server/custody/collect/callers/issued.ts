@@ -4,7 +4,7 @@
  * "deliveries" from the audit log: records that a caller (`holder`) received the credentials of a principal
  * (`of`) for a period.
  */
-import { type Delivery, federatedHolder, UNKNOWN_HOLDER } from '../../../platform/audit/views/deliveries.ts';
+import { type Delivery, UNKNOWN_HOLDER } from '../../../platform/audit/views/deliveries.ts';
 
 /** The audit log's record of issued credentials. */
 export class Issued {
@@ -44,10 +44,7 @@ export class Issued {
     const chain = new Set([delivery]);
     for (const { holder, first, last, accessKeyId } of chain) {
       const lastCall = accessKeyId === undefined ? last : first;
-      // Earlier versions recorded a federated user's session as a session of the account's root user.
-      const account = originOf(holder);
-      const names = holder === federatedHolder(account) ? [holder, `${account}/${account}`] : [holder];
-      for (const earlier of names.flatMap((name) => this.#byPrincipal.get(name) ?? []))
+      for (const earlier of this.#byPrincipal.get(holder) ?? [])
         if (earlier.first <= lastCall && earlier.last >= first) chain.add(earlier);
     }
     return chain;

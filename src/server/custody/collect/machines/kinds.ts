@@ -83,11 +83,8 @@ interface MachineCustody {
 const NO_NAMES = { users: [], processes: [], places: [], secrets: [] } as const;
 const none = (): readonly Fact[] => [];
 
-/**
- * Returns the name of an HSM host's user. It contains a command from version 0.4.0, and cannot change because
- * stored declarations use it.
- */
-export const hsmHostUser = (host: string): string => `lockholm hsm host on ${host}`;
+/** Returns the name of the operating system user of an HSM host. It is printed after the words "the user". */
+export const hsmHostUser = (host: string): string => `of the HSM host ${host}`;
 
 const hsmMachine = (kind: 'hsm-host' | 'tenant-hsm-host') =>
   ({

@@ -48,8 +48,6 @@ export interface Position {
   readonly index: number;
   /** The hex Merkle leaf hash of the last of these entries. */
   readonly leaf?: string | undefined;
-  /** The sequence number of the last change. Only the snapshot of row states (fresh-rows/) has it. */
-  readonly sequence?: number | undefined;
 }
 
 interface Root extends Position, Tree {

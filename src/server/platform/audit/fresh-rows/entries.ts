@@ -16,11 +16,6 @@ const NAME_FIELD = `"name":"${ROWS_CHANGED}"`;
 export type RowEntry = readonly [table: string, id: string, state: string];
 
 export interface RowsChanged {
-  /**
-   * Orders the changes. Only single servers of a version before 0.3.0 wrote this number, but their converted
-   * logs still contain it.
-   */
-  readonly sequence?: number;
   readonly rows: readonly RowEntry[];
 }
 
@@ -37,17 +32,13 @@ const MAX_MAC_BYTES = 64;
 
 /**
  * Returns the input of a change's MAC. It cannot collide with that of a row, because no table has a slash in
- * its name.
+ * its name. The first item of the hashed list is reserved, and always null.
  */
-const macFacts = ({ sequence, rows, after, anchor }: ClaimedChange): MacInput => ({
+const macFacts = ({ rows }: RowsChanged): MacInput => ({
   table: 'log/rows',
   id: 'change',
   version: 1,
-  content: hash(
-    'sha256',
-    JSON.stringify([sequence, rows, ...(after || anchor ? [after, anchor] : [])]),
-    'buffer',
-  ),
+  content: hash('sha256', JSON.stringify([null, rows]), 'buffer'),
 });
 
 /**
@@ -56,7 +47,7 @@ const macFacts = ({ sequence, rows, after, anchor }: ClaimedChange): MacInput =>
  */
 export async function splitChange(
   authenticator: RowAuthenticator,
-  { sequence, rows }: RowsChanged,
+  { rows }: RowsChanged,
 ): Promise<readonly JsonObject[]> {
   const parts: RowEntry[][] = [[]];
   let room = MAX_BYTES;
@@ -69,11 +60,8 @@ export async function splitChange(
     parts.at(-1)?.push(row);
     room -= size;
   }
-  const common = sequence ? { sequence } : {};
-  const changes = parts.map((part) => ({ rows: part, ...common }));
-  const macs = await authenticator.authenticate(changes.map(macFacts));
+  const macs = await authenticator.authenticate(parts.map((part) => macFacts({ rows: part })));
   return parts.map((part, i) => ({
-    ...common,
     rows: part.map((row) => [...row]),
     mac: Buffer.from(assertDefined(macs[i], 'MAC')).toString('base64url'),
   }));
@@ -82,11 +70,8 @@ export async function splitChange(
 export const isRowsChanged = (entry: JournalEntry): boolean =>
   envelopeIncludes(entry, NAME_FIELD) && isOwnEvent(entry);
 
-/**
- * A change whose MAC has not been verified yet. Entries from before 0.3.0 also have `after` and `anchor`,
- * which matter only for their MACs.
- */
-export type ClaimedChange = RowsChanged & Partial<Readonly<Record<'mac' | 'after' | 'anchor', unknown>>>;
+/** A change whose MAC has not been verified yet. */
+export type ClaimedChange = RowsChanged & { readonly mac?: unknown };
 
 /**
  * Returns the unverified change in a `RowsChanged` entry. If the entry's body (its erasable details) was

@@ -101,7 +101,6 @@ export class RowLog {
   readonly #authenticator: RowAuthenticator;
   readonly #snapshots: SavedStates;
   #index = 0;
-  #sequence = 0;
   #unsaved = 0;
   #lastRead: Decision | undefined;
   #lastCommitted: Decision | undefined;
@@ -126,13 +125,13 @@ export class RowLog {
    */
   async load(isStart = false): Promise<void> {
     const { journal } = this.#parts;
-    const { index, sequence = 0, states } = await this.#snapshots.load();
+    const { index, states } = await this.#snapshots.load();
     await journal.catchUp();
     this.states = states;
     this.#lastCommitted = undefined;
     this.onChange?.('unknown');
     this.isIncomplete = index < journal.first;
-    [this.savedIndex, this.#index, this.#sequence] = [index, Math.min(index, journal.size), sequence];
+    [this.savedIndex, this.#index] = [index, Math.min(index, journal.size)];
     await this.#readJournal(isStart);
     // The journal was truncated and will reuse these indexes, so replace the snapshot.
     if (index > journal.size) await this.#save().catch(ignoreConflict);
@@ -231,7 +230,7 @@ export class RowLog {
       // Save nothing, because a snapshot would make the incomplete states look complete.
       if (this.isIncomplete) return undefined;
       [index, changes] = [this.#index, this.#unsaved];
-      return { index, sequence: this.#sequence, states: this.states };
+      return { index, states: this.states };
     }, isChecked);
     this.#unsaved -= changes;
     this.savedIndex = index;
@@ -249,16 +248,12 @@ export class RowLog {
     const { journal } = this.#parts;
     const { size } = journal;
     const claims: ClaimedChange[] = [];
-    const changes: (RowsChanged & { readonly sequence: number })[] = [];
+    const changes: RowsChanged[] = [];
     let next = this.#index;
-    let highest = this.#sequence;
     const verify = async () => {
       const authentic = await authenticChanges(this.#authenticator, claims);
       if (authentic.length < claims.length) this.isIncomplete = true;
-      for (const { sequence = highest + 1, ...change } of authentic) {
-        highest = Math.max(highest, sequence);
-        if (sequence > this.#sequence) changes.push({ ...change, sequence });
-      }
+      changes.push(...authentic);
       claims.length = 0;
     };
     const onGap = (): void => {
@@ -273,12 +268,10 @@ export class RowLog {
       if (claims.push(claim) >= VERIFIED_AT_ONCE) await verify();
     }
     await verify();
-    // Sort by sequence number. Before 0.3.0, a single server numbered its changes, because it could append
-    // them late or twice. Its log was converted entry by entry, so such changes are still in it.
-    const rows = changes.sort((a, b) => a.sequence - b.sequence).flatMap((change) => change.rows);
+    const rows = changes.flatMap((change) => change.rows);
     const apply = rows.length > 0 ? await this.#prepare(rows) : undefined;
     apply?.();
-    [this.#index, this.#sequence] = [Math.max(next, size), highest];
+    this.#index = Math.max(next, size);
     if (changes.length > 0) this.onChange?.(rows.map(asFeedEntry));
   }
 

@@ -88,7 +88,7 @@ export interface Head {
   readonly horizon: number;
   /** When a forged or missing batch was last found, in milliseconds since the epoch; 0 if never. */
   readonly tampered: number;
-  /** Set while entries are being imported, after a restore or from an older format. */
+  /** Set while entries are being imported after a restore. */
   readonly isImporting?: true | undefined;
   /** The size of the journal when the import finished. */
   readonly imported?: number;

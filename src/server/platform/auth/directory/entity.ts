@@ -58,10 +58,7 @@ export interface Role extends Holder {
   readonly maxSession: number;
   /** The ids of the instance profiles that contain the role. */
   readonly instanceProfiles: readonly string[];
-  /**
-   * Set for a service-linked role. The path does not prove that, because earlier versions let any role have
-   * it.
-   */
+  /** The service that the role is linked to. Set only for a service-linked role. */
   readonly linkedService?: string;
 }
 

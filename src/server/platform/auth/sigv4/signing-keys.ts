@@ -22,7 +22,7 @@ import { type AccessKey, accessKeyBinding, accessKeyTable } from '../access-keys
 import { accountTable } from '../accounts.ts';
 import { userOrRoleTable, userTable } from '../directory/entity.ts';
 import { personTable } from '../people.ts';
-import { claimsBytes, type KeyedClaims } from '../session.ts';
+import { claimsBytes } from '../session.ts';
 import { findKeySigner, findRemovedKeySigner, findSessionSigner, type Signer } from '../signer.ts';
 import type { Credential } from './authorization.ts';
 import { SKEW_MS } from './time.ts';
@@ -199,7 +199,7 @@ export class SigningKeys {
   async loadSession(
     credential: Credential,
     token: string,
-    claims: KeyedClaims,
+    claims: SessionClaims,
     wanted: 'valid' | 'removed' = 'valid',
   ): Promise<SigningKey | undefined> {
     const signer = await findSessionSigner(credential.accessKeyId, claims, this.#rows, wanted);

@@ -4,7 +4,6 @@
  * key. The custodians can *announce* a replacement, which takes effect unless the account objects in time.
  */
 
-import { DAY_MS } from '../../../../base/clock.ts';
 import { isAgeRecipient } from '../../../../base/crypto/age.ts';
 import { validationError } from '../../../../base/errors.ts';
 import type { AccountId } from '../../../../base/ids.ts';
@@ -21,7 +20,7 @@ export interface RootRecipient {
   readonly recipient?: string;
   /**
    * The latest announced recipient to which the account did not object in time, or else the recipient that
-   * the account was created with. It is absent before the first announcement, and in rows from version 0.3.0.
+   * the account was created with. It is absent before the first announcement.
    */
   readonly confirmed?: string;
   /**
@@ -69,24 +68,14 @@ export async function findConfirmedRecipient(
   time: TrustedTime,
 ): Promise<string | undefined> {
   const record = recipientAt((await rows.get(recipientTable, account))?.value, time);
-  const confirmed = record.confirmed ?? (await findFirstRecipient(rows, account, time));
+  const confirmed = record.confirmed ?? (await findFirstRecipient(rows, account));
   return record.recipient === confirmed ? confirmed : undefined;
 }
 
-/**
- * Returns the recipient that the account was created with, unless an announcement may have replaced it by
- * `time`. Version 0.3.0 did not record whether an announcement took effect, or the account objected.
- */
-export async function findFirstRecipient(
-  rows: Rows,
-  account: AccountId,
-  time: TrustedTime,
-): Promise<string | undefined> {
-  const latest = (await listActions(rows, account)).findLast(
-    ({ statement: { operation }, time: approved }) =>
-      operation === 'CreateAccount' ||
-      (operation === 'AnnounceRootRecipient' && approved + NOTICE_DAYS * DAY_MS <= time),
-  )?.statement;
-  const recipient = latest?.operation === 'CreateAccount' ? latest.input.Recipient : undefined;
+/** Returns the recipient that the account was created with, if custodians approved its creation. */
+export async function findFirstRecipient(rows: Rows, account: AccountId): Promise<string | undefined> {
+  const actions = await listActions(rows, account);
+  const creation = actions.findLast(({ statement }) => statement.operation === 'CreateAccount');
+  const recipient = creation?.statement.input.Recipient;
   return typeof recipient === 'string' ? recipient : undefined;
 }

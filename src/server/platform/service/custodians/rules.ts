@@ -13,7 +13,7 @@ export interface RulesRecord {
   /** The hexadecimal SHA-256 of `rules` as canonical JSON. */
   readonly hash: string;
   /** The approved values of settings, by their names in the configuration file. */
-  readonly settings?: JsonObject;
+  readonly settings: JsonObject;
   /** Starts at 1, and increases with each change to this record. */
   readonly serial: number;
   /** When the first rules were set, and when the record last changed, in milliseconds since the epoch. */

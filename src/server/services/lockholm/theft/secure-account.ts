@@ -19,7 +19,7 @@ import { accountTable } from '../../../platform/auth/accounts.ts';
 import { issueRootKeyCommand, secureWithIssuedKeyCommands } from '../../../platform/auth/root-key-steps.ts';
 import {
   getTheft,
-  hasDeletedStolenCredentials,
+  hasBegunSecuring,
   isRecoveryKey,
   isSecured,
   type Theft,
@@ -130,16 +130,10 @@ export const secureAccount = operation('SecureAccount', {
     const partners = await findStolenPartners(rows, theft, account, rights);
     const isShutOut = deleted.length === 0 && partners.every((id) => id === undefined);
     // True if an earlier call has already deleted the credentials, and ended the sessions.
-    const hasBegun = hasDeletedStolenCredentials(theft, stored.value);
+    const hasBegun = hasBegunSecuring(theft, stored.value);
     const IsSecured = hasBegun && isShutOut && KeepRights === RightsDigest;
     const now = clock.now();
-    const { secured: _earlier, ...unconfirmed } = stored.value;
-    const updated = {
-      ...unconfirmed,
-      sessionsSince: now,
-      stolenCredentialsDeleted: now,
-      ...(IsSecured && { secured: now }),
-    };
+    const updated = { ...stored.value, sessionsSince: now, ...(IsSecured && { secured: now }) };
     call.record.responseElements = {
       isSecured: IsSecured,
       deleted: deleted.length,

@@ -15,8 +15,7 @@ interface LifecycleFilter {
   readonly tags?: Tags;
   /**
    * The order in which the client listed the tags, if there are several. It is needed because the database
-   * sorts `tags`, and Terraform waits until it reads the tags back in its own order. Rules stored by release
-   * 0.3.0 lack this member.
+   * sorts `tags`, and Terraform waits until it reads the tags back in its own order.
    */
   readonly tagOrder?: readonly string[];
   /** The object must be larger than `over` bytes and smaller than `under` bytes. */
