@@ -62,11 +62,7 @@ export async function addPastCalls(data: string, calls: number, seal = join(data
   for (const snapshot of ['views', 'states', 'domain']) {
     const snapshots = new Snapshots({ store, authenticator, name: snapshot });
     const base = await snapshots.load();
-    await snapshots.save(
-      base,
-      { index: first, sequence: base.sequence },
-      { changes: [], apply: () => undefined },
-    );
+    await snapshots.save(base, { index: first }, { changes: [], apply: () => undefined });
   }
   const edge = await writeBundles(data, rows, bundles);
   edge.append(leafHash(last.envelope));

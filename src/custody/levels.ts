@@ -105,9 +105,7 @@ export const levelOf = ({ M, U, P }: Verdicts): Level =>
 export function parseLevel(text: string): Level | undefined {
   const simplify = (words: string) => words.toLowerCase().replaceAll(/[^a-z]/g, '');
   return levels.find((level) =>
-    [level, levelStyles[level].words, levelText(level)]
-      .map(simplify)
-      .includes(simplify(text)),
+    [level, levelStyles[level].words, levelText(level)].map(simplify).includes(simplify(text)),
   );
 }
 

@@ -94,6 +94,7 @@ test('an accepted alert hides no other one', async (t) => {
   const { levels } = await setUp(t, '');
   const Problems = ['Old', 'New'].map((Kind) => ({
     Kind,
+    Alert: Kind,
     Level: 'warning',
     Summary: '',
     Detail: '',

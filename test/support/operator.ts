@@ -97,6 +97,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     server: {
       version: '1.2.3',
       processId: 77,
+      settingsFile: '/etc/lockholm/lockholm.yaml',
       started: clock.time,
       endpoint: () => 'http://127.0.0.1:4566',
       remoteEndpoint: async (endpoint = 'http://127.0.0.1:4566') => ({ endpoint }),

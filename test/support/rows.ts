@@ -27,4 +27,3 @@ export async function damageRow(
   await store.commit({ put: [{ ...row, version: row.version + 1 }] });
   rows.clearCache();
 }
-

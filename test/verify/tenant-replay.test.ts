@@ -4,10 +4,12 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { OPERATOR_ACCOUNT } from '../../src/base/ids.ts';
 import { registerAudit } from '../../src/cli/commands/audit/index.ts';
 import { type Declaration, declarations } from '../../src/server/platform/service/operator/declarations.ts';
-import { OPERATIONS_NEEDING_APPROVAL } from '../../src/verify/approvals/approved-operations.ts';
+import { isExempt, OPERATIONS_NEEDING_APPROVAL } from '../../src/verify/approvals/approved-operations.ts';
 import type { Rules } from '../../src/verify/approvals/rules.ts';
+import { parseEvent } from '../../src/verify/log/entry.ts';
 import type { Verified } from '../../src/verify/tenant/check.ts';
 import type { EvidenceHeader } from '../../src/verify/tenant/evidence.ts';
 import { inThisProcess } from '../support/command-line.ts';
@@ -148,6 +150,15 @@ test('a digest without its start and the state of the log is refused', async () 
   await fails(plain().call('Decrypt').digest({ start: undefined, journal: undefined }).check(), /malformed/);
 });
 
+test('ClaimStorage needs an approval even if no account has a copy of its event', () => {
+  const event = (name: string) =>
+    parseEvent({
+      envelope: Buffer.from(JSON.stringify({ name, account: OPERATOR_ACCOUNT })),
+      body: Buffer.of(),
+    });
+  assert.deepEqual(['PromoteServer', 'ClaimStorage'].map(event).map(isExempt), [true, false]);
+});
+
 test('an action without its details does not count as approved', async () => {
   const log = governed().write('CreateAccessKey', {}, {}, { inBody: ['resources'] });
   log.entries = log.entries.map(({ Body, ...entry }) =>
@@ -236,7 +247,11 @@ test('an approval needs valid signatures and its quorum, and serves one call of 
 test('a statement for one account is valid only if its input names that account, whatever its text says', async () => {
   const effects = [`Content of account ${ACCOUNT} is decrypted for "Court".`];
   for (const input of [{}, { AccountId: '222222222222' }]) {
-    const approval = approvalBy(['ana', 'ben', 'dee'], { ...ORDER, effects, input: { OrderId: 'one', ...input } });
+    const approval = approvalBy(['ana', 'ben', 'dee'], {
+      ...ORDER,
+      effects,
+      input: { OrderId: 'one', ...input },
+    });
     for (const event of ['ProduceOrder', 'OrderApproval', 'ReviewAction'])
       await fails(governed().write(event, { approval }).check(), /for another account/);
   }

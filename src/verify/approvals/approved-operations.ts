@@ -85,5 +85,9 @@ export function isExempt({ envelope, body }: ParsedEvent): boolean {
   if (envelope.name === 'ResumeAccount') return input?.dryRun === true;
   // A repeated PromoteServer only completes the first one. It is recognized by not being copied to any
   // account's log.
-  return envelope.name === 'PromoteServer' && envelope.account === OPERATOR_ACCOUNT && envelope.shared === undefined;
+  return (
+    envelope.name === 'PromoteServer' &&
+    envelope.account === OPERATOR_ACCOUNT &&
+    envelope.shared === undefined
+  );
 }

@@ -199,7 +199,7 @@ export class DigestChain {
     this.#open = digest;
   }
 
-  #close({ name, from, to, start, count, hash: expected, journal, sum, given, leaf }: OpenDigest): void {
+  #close({ name, start, count, hash: expected, journal, sum, given, leaf }: OpenDigest): void {
     // Accept a digest without its entries if they have expired or were left out. Only a prefix of the log can
     // be missing, so all digests before it must lack their entries too.
     if (given === 0 && count > 0 && this.tally.entries === 0 && start < beginOf(this.#head)) {

@@ -32,9 +32,9 @@ test('conditions and files are checked', async () => {
   writeFileSync(join(cwd, 'junk'), '{"calls":[]}');
   for (const [args, code, message] of [
     [
-      ['--demo', '--fail-if', 'cheap-way', '--fail-if', 'Yes, for ever'],
+      ['--demo', '--fail-if', 'cheap-way', '--fail-if', 'Yes, permanently'],
       3,
-      /A condition is met: cheap-way, Yes, for ever\./,
+      /A condition is met: cheap-way, Yes, permanently\./,
     ],
     [['--demo', '--fail-if', 'cheap'], 2, /--fail-if takes .* cheap-way/],
     [['--from', 'junk'], 2, /junk: It is not a file that/],

@@ -87,7 +87,7 @@ test('retention prunes whole days, only while the clock is trusted, and updates 
       path: '',
       days: () => 2,
       continues: () => undefined,
-      guard: { check: async (seen) => (day > 4 ? { known: 0, seen } : undefined) },
+      guard: { check: async (seen) => (day > 4 ? { known: 0, seen, ahead: seen } : undefined) },
     },
     (await open()).pruner.repository,
     assert.ifError,

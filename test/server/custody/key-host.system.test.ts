@@ -31,7 +31,7 @@ const KEY = await newKey();
 
 const KEY_HOST = '10.0.0.2';
 const KEEPS = 'They keep any data or data keys that they have decrypted.';
-const remote = { host: KEY_HOST, isLocal: false };
+const remote = { host: KEY_HOST, isLocal: false, admitted: 0 };
 const onKeyHost = { ...machine.seal, inDataFolder: false, isOnKeyHost: true } as const;
 const byQuorum = { needsQuorum: true, slots: ['quorum-1'], heldSlots: ['quorum-1'] };
 
@@ -200,7 +200,7 @@ test('an undeclared key host earns no credit, and is under every jurisdiction', 
 });
 
 test('one key host that earns no credit is enough to lose it', async () => {
-  const second = { host: '10.0.0.3', isLocal: false };
+  const second = { host: '10.0.0.3', isLocal: false, admitted: 0 };
   const both = { all: [remote, second], since: 0 };
   assert.equal(await levels(server(apart, both), ['intruder']), 'for-ever');
   assert.equal(await levels(server([...apart, own(second.host)], both), ['intruder']), 'for-now');
@@ -210,7 +210,7 @@ test('a key host on the server’s machine, or a copy of the seal there, earns n
   const parties = ['intruder', 'thief'];
   for (const given of [
     server(apart, { all: [{ ...remote, isLocal: true }], since: 0 }),
-    server(rented, { all: [{ host: HOST, isLocal: false }], since: 0 }),
+    server(rented, { all: [{ host: HOST, isLocal: false, admitted: 0 }], since: 0 }),
     server(apart, undefined, { earlierSealSteps: ['mv DATA_FOLDER/seal.copy REMOVABLE_DISK/'] }),
   ]) {
     assert.equal(await levels(given, parties), 'for-ever for-ever');
@@ -271,7 +271,7 @@ test('deleted material can be used through the key host while a backup has it', 
 });
 
 test('a former key host keeps the material of its time', async () => {
-  const former = { host: '10.0.0.3', isLocal: false, until: kms.clock.time + 1 };
+  const former = { host: '10.0.0.3', isLocal: false, admitted: 0, until: kms.clock.time + 1 };
   kms.clock.time += 2;
   const later = await newKey();
   const hosts = { all: [former, remote], since: 0 };

@@ -102,9 +102,7 @@ test('the main parties hide nobody who can read, and every answer is well formed
 
 test('a level is parsed from its name or its words, and Not known fails every check', () => {
   assert.deepEqual(
-    ['Yes, until revoked', 'for-now', 'Yes, permanently', 'Only through you', 'yes', ''].map(
-      parseLevel,
-    ),
+    ['Yes, until revoked', 'for-now', 'Yes, permanently', 'Only through you', 'yes', ''].map(parseLevel),
     ['for-now', 'for-now', 'for-ever', 'only-through', undefined, undefined],
   );
   assert.deepEqual(

@@ -68,7 +68,7 @@ async function openTiles(database: Store, store: BundleStore) {
     tiles,
     journal,
     logged,
-    /** Stores all tiles as rows, as commit 3af76ff0 did, with some of an abandoned tree on each side. */
+    /** Stores all tiles as rows, with some of an abandoned tree on each side. */
     async fill() {
       await rows.commit(treeTable.insert(TREE_ROW, record));
       for (const prefix of ['a', 'm', 'z']) {

@@ -41,6 +41,7 @@ test('status reports the processes, locations, uptime and versions', async () =>
     Certificates: [],
     ClientRegion: 'us-east-1',
     DataFolder: data,
+    SettingsFile: '/etc/lockholm/lockholm.yaml',
     Seal: { Kind: 'file', Path: `${data}/seal`, BesideData: true },
     SealState: await describedSeal(`${data}/seal`)({ call: 'describe' }),
     Sealed: false,

@@ -16,7 +16,6 @@ import {
 import { announceRootRecipient } from '../../../src/server/operator/accounts/announce-root-recipient.ts';
 import { accessKeyTable } from '../../../src/server/platform/auth/access-keys.ts';
 import { accountTable } from '../../../src/server/platform/auth/accounts.ts';
-import { checkCredential } from '../../../src/server/platform/auth/revocation.ts';
 import {
   findUnsecuredAccounts,
   recordStolenSealEnded,

@@ -135,9 +135,7 @@ export function reportSchema(): object {
         time,
         journalEntries: count,
         logHead: Type.String({ pattern: '^(?:[0-9a-f]{64})?$' }),
-        checkpoint: Type.Optional(
-          object({ note: text, key: text, time, witnesses: list(text) }),
-        ),
+        checkpoint: Type.Optional(object({ note: text, key: text, time, witnesses: list(text) })),
       }),
       host: text,
       endpoint: text,

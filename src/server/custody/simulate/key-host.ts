@@ -10,7 +10,7 @@ import { isDeclared, isOnServer, presentKeyHosts } from '../collect/machines/key
 import type { People } from '../collect/parties/people.ts';
 import type { Machine } from '../collect/sources.ts';
 
-const NEW_HOST = { host: 'the new key host', isLocal: false };
+const NEW_HOST = { host: 'the new key host', isLocal: false, admitted: 0 };
 
 /**
  * Returns the server as it would be with a key host on another machine, and with no copy of the seal left on

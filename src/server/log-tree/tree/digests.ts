@@ -79,8 +79,8 @@ export async function buildDigests(parts: TreeParts, record: TreeRecord, found: 
   const events: EncodedEvent[] = [];
   const changes: RowsChange[] = [];
   const chains = { ...record.chains };
-  const state =
-    found.size === 0 ? {} : { start: record.digested, journal: await readJournalState(parts, record) };
+  if (found.size === 0) return { events, changes, chains };
+  const state = { start: record.digested, journal: await readJournalState(parts, record) };
   const accounts = found.entries().filter(([account]) => parseAccountId(account) !== undefined);
   // The latest digest of each account (the end of its chain) is stored in rows, grouped by the last two
   // digits of the account id. The tree's record has the hash of each row.

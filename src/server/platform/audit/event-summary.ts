@@ -18,7 +18,8 @@ export function personIn(body: ParsedEvent['body']): SignedInPerson | undefined 
 }
 
 /** Returns how the person obtained the credentials. Every event that names a person has `personVia`. */
-const personViaIn = ({ personVia }: JsonObject): PersonVia => (personVia === 'sign-in' ? 'sign-in' : 'access-key');
+const personViaIn = ({ personVia }: JsonObject): PersonVia =>
+  personVia === 'sign-in' ? 'sign-in' : 'access-key';
 
 export function summarize({ envelope, body }: ParsedEvent): EventSummary {
   const identity = body?.userIdentity ?? {};

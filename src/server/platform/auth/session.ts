@@ -98,11 +98,7 @@ function isSessionClaims(value: unknown): value is SessionClaims {
  * Returns whether a session may be used at `now` (ms since the epoch). An attacker with a stolen session key
  * chooses the claims, so this also refuses times that STS could not have issued under that key.
  */
-export function isSessionLive(
-  claims: SessionClaims,
-  [current, previous]: SessionKeys,
-  now: number,
-): boolean {
+export function isSessionLive(claims: SessionClaims, [current, previous]: SessionKeys, now: number): boolean {
   const issued = claims.issued * 1000;
   const expires = claims.expires * 1000;
   const maxDuration = MAX_DURATIONS_MS[claims.source === '' ? 'Root' : claims.type];

@@ -101,8 +101,10 @@ export function accessEnded(theft: Theft, { created, secured = 0 }: AccountTimes
  * Whether the owner has begun to secure the account since the rotation. The first call of `SecureAccount`
  * deletes the stolen credentials and sets `sessionsSince` in one commit, and nothing else sets that member.
  */
-export const hasBegunSecuring = (theft: Theft, { sessionsSince = 0 }: Pick<Account, 'sessionsSince'>): boolean =>
-  sessionsSince >= stolenBefore(theft);
+export const hasBegunSecuring = (
+  theft: Theft,
+  { sessionsSince = 0 }: Pick<Account, 'sessionsSince'>,
+): boolean => sessionsSince >= stolenBefore(theft);
 
 /** Whether the attacker has lost access to the account. */
 export const isSecured = (theft: Theft, account: AccountTimes): boolean =>

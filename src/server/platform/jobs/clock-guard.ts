@@ -65,8 +65,7 @@ const MAX_UNCONFIRMED = 64;
 export const pausedUntil = (doubt: ClockDoubt): number => doubt.seen + Math.min(doubt.ahead, MAX_PAUSE_MS);
 
 /** Whether the doubt continues after the pause, until an operator confirms or corrects the clock. */
-export const needsOperator = (doubt: ClockDoubt): boolean =>
-  doubt.wasRunning ?? doubt.ahead > MAX_PAUSE_MS;
+export const needsOperator = (doubt: ClockDoubt): boolean => doubt.wasRunning ?? doubt.ahead > MAX_PAUSE_MS;
 
 /** Returns the state of an existing doubt after the new clock reading `now`. */
 function advance(doubt: ClockDoubt, row: GuardRow, now: number): Omit<GuardRow, 'known'> {

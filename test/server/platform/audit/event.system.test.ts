@@ -54,38 +54,38 @@ interface Vector {
 }
 
 describe('event vectors', () => {
- const { vectors } = readVectors<{ vectors: readonly Vector[] }>('journal-events');
- it('are all there', () => assert.equal(vectors.length, 7));
-    for (const { name, facts: given, written = true, ...vector } of vectors) {
-      const envelope = Buffer.from(vector.envelope);
-      const body = Buffer.concat([hex(vector.salt), Buffer.from(vector.body)]);
-      const bodyHash = hash('sha256', body, 'hex');
+  const { vectors } = readVectors<{ vectors: readonly Vector[] }>('journal-events');
+  it('are all there', () => assert.equal(vectors.length, 7));
+  for (const { name, facts: given, written = true, ...vector } of vectors) {
+    const envelope = Buffer.from(vector.envelope);
+    const body = Buffer.concat([hex(vector.salt), Buffer.from(vector.body)]);
+    const bodyHash = hash('sha256', body, 'hex');
 
-      it(`${name}, read`, () => {
-        assert.equal(parseEnvelope({ envelope }).body, bodyHash);
-        assert.equal(leafHash(envelope).toString('hex'), vector.leaf);
-        const read = entryFacts({ id: given.id, envelope, body, index: 0 });
-        const { id, account, time, uses, resources } = given;
-        assert.deepEqual([read.id, read.account, read.time], [id, account, time]);
-        assert.deepEqual([read.name, read.uses, read.resources], [given.name, uses, resources]);
-        assert.equal(isOwnerCopy(read), isOwnerCopy(given));
-        const { accessKeyId, principalId } = given.caller;
-        const isNamed = accessKeyId !== undefined && !isOwnerCopy(given);
-        assert.deepEqual(
-          [read.accessKeyId, read.principalId],
-          isNamed ? [accessKeyId, principalId] : [undefined, undefined],
-        );
+    it(`${name}, read`, () => {
+      assert.equal(parseEnvelope({ envelope }).body, bodyHash);
+      assert.equal(leafHash(envelope).toString('hex'), vector.leaf);
+      const read = entryFacts({ id: given.id, envelope, body, index: 0 });
+      const { id, account, time, uses, resources } = given;
+      assert.deepEqual([read.id, read.account, read.time], [id, account, time]);
+      assert.deepEqual([read.name, read.uses, read.resources], [given.name, uses, resources]);
+      assert.equal(isOwnerCopy(read), isOwnerCopy(given));
+      const { accessKeyId, principalId } = given.caller;
+      const isNamed = accessKeyId !== undefined && !isOwnerCopy(given);
+      assert.deepEqual(
+        [read.accessKeyId, read.principalId],
+        isNamed ? [accessKeyId, principalId] : [undefined, undefined],
+      );
+    });
+
+    if (written)
+      it(`${name}, written`, () => {
+        const encoded = createEncoder(vector.node)(given);
+        assert.equal(bodyJson(encoded.body), vector.body);
+        const own = hash('sha256', encoded.body, 'hex');
+        assert.equal(text(encoded.envelope).replace(own, bodyHash), vector.envelope);
       });
-
-      if (written)
-        it(`${name}, written`, () => {
-          const encoded = createEncoder(vector.node)(given);
-          assert.equal(bodyJson(encoded.body), vector.body);
-          const own = hash('sha256', encoded.body, 'hex');
-          assert.equal(text(encoded.envelope).replace(own, bodyHash), vector.envelope);
-        });
-    }
-  });
+  }
+});
 
 describe('encoding an event', () => {
   it('writes canonical JSON that preserves any input', async () => {

@@ -15,7 +15,15 @@ const SIGNED_IN = 'signed in as ana@example.com';
 const OF_KEY = 'access key created by ana@example.com';
 
 function session(claims: Partial<SessionClaims>): Caller {
-  const common = { accessKeyId: 'ASIAANA', key: 1, account: ACCOUNT, source: 'AROA', issued: 1, expires: 2, person };
+  const common = {
+    accessKeyId: 'ASIAANA',
+    key: 1,
+    account: ACCOUNT,
+    source: 'AROA',
+    issued: 1,
+    expires: 2,
+    person,
+  };
   return sessionCaller({ ...common, type: 'AssumedRole', name: 'job', generation: 0, ...claims }, undefined);
 }
 

@@ -72,7 +72,7 @@ test('empty lists of principals, actions and resources are refused', async () =>
   assert.match((await bucket.put({ Resource: [] })).text, /field Resource/);
 });
 
-test('policies that were stored before these rules can still be evaluated', () => {
+test('the evaluator, which also reads the policies of AWS accounts, does not apply these rules', () => {
   assert.equal(parsePolicy(policyOf({ ...ALL, Sid: 's3_read' }), 'identity').statements.length, 1);
   for (const kind of ['key', 'resource'] as const)
     assert.equal(parsePolicy(policyOf({ ...ALL, Principal: { AWS: [] } }), kind).statements.length, 1);

@@ -54,6 +54,7 @@ function setUp(
     type: 'IAMUser',
     account,
     accessKeyId: 'A',
+    key: 1,
     source: 'USER',
     issued: 0,
     expires: 1,

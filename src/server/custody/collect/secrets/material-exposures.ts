@@ -36,7 +36,7 @@ export function engineExposures(
   const periods = material.storagePeriods.map((period) => untilBackupsExpire(period, backups));
   const isOnServer = wasOnServer(context, key, material);
   const end = Math.max(...periods.map((period) => period.end?.time ?? Infinity));
-  const hosts = keyHostsWith(context.machine, key, material).filter(({ admitted = 0 }) => admitted <= end);
+  const hosts = keyHostsWith(context.machine, key, material).filter(({ admitted }) => admitted <= end);
   const inMemory = ({ server, keyHosts }: AccessPeriod) => [
     ...(isOnServer ? server.memory : []),
     ...hosts.flatMap(({ host }) => keyHosts.get(host)?.memory ?? []),

@@ -10,6 +10,7 @@
  */
 
 import { createSecretKey, type KeyObject } from 'node:crypto';
+import type { SessionClaims } from '../../../../base/aws/call.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { LruCache, MIB, smallValue } from '../../../../base/lru-cache.ts';
