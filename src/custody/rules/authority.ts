@@ -9,8 +9,8 @@ import type { FactIndex } from './clause.ts';
  * Returns the parties whose jurisdiction overlaps the jurisdiction `name`, and the parties with no declared
  * jurisdiction. `world` has the facts about the system.
  *
- * A configuration file can have any text as a jurisdiction, so a declared jurisdiction can be invalid. A party
- * with an invalid jurisdiction is always returned. An invalid `name` overlaps no valid jurisdiction.
+ * A configuration file can have any text as a jurisdiction, so a declared jurisdiction can be invalid. A
+ * party with an invalid jurisdiction is always returned. An invalid `name` overlaps no valid jurisdiction.
  */
 export function partiesUnderJurisdiction(world: FactIndex, name: string): readonly string[] {
   const asked = parseJurisdiction(name);

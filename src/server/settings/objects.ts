@@ -11,7 +11,7 @@ import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
 
 /** The default of `objects-grace-days`. */
-export const DEFAULT_GRACE_DAYS = 30;
+const DEFAULT_GRACE_DAYS = 30;
 
 export const objectRows: readonly SettingRow[] = [
   row('objects', {

@@ -41,7 +41,7 @@ export async function* fetchEvidence(
 ): Evidence {
   const { head, size } = await fetchHead(client, saved, onlyNew);
   yield head;
-  const begin = Math.max(head.First, head.From ?? 0);
+  const begin = Math.max(head.First, head.From);
   const entries = list(client, begin, size, false);
   let next = await entries.next();
   let Index: number | undefined;
