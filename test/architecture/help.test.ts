@@ -148,17 +148,16 @@ test('every summary and description begins with a capital letter', () => {
   );
 });
 
-test('the former name of a command still works, but no help shows it', () => {
-  for (const [group, name, former] of [
-    ['key-store', 'drill', 'rehearse'],
-    ['machine', 'mark-lost', 'give-up'],
-    ['hsm', 'mark-lost', 'give-up'],
-  ] as const) {
-    const [parent, command] = [commands.get(group), commands.get(`${group} ${name}`)];
-    assert.ok(parent && command);
-    assert.deepEqual(command.aliases(), [former]);
-    assert.ok(!(helpOf(parent) + helpOf(command)).includes(former), former);
-  }
+test('no command is hidden, and only key wrapping mechanisms have a second name', () => {
+  const all = (parent: Command): readonly Command[] =>
+    parent.commands.flatMap((each) => [each, ...all(each)]);
+  const listed = new Set(commands.values());
+  const hidden = all(program).filter((each) => !listed.has(each));
+  assert.deepEqual(
+    hidden.map((each) => each.name()),
+    [],
+  );
+  assert.deepEqual(new Set(all(program).flatMap((each) => each.aliases())), new Set(['aes-kw', 'aes-kwp']));
 });
 
 test('the help of init groups its options by task', () => {

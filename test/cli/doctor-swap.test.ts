@@ -120,7 +120,7 @@ const cases: readonly (readonly [string, Files, 'ok' | 'problem'])[] = [
 for (const [name, files, level] of cases)
   test(`${name}: ${level}`, async () => assert.equal((await check(files)).Level, level));
 
-test('a unit from before the upgrade gets the command that sets the limit, whether or not it runs', async () => {
+test('a unit without a swap limit gets the command that sets the limit, whether or not it runs', async () => {
   for (const state of ['host', 'sealed', 'stopped'] as const)
     assert.equal(
       (await check({}, unitWith('infinity'), state)).Command,

@@ -33,11 +33,7 @@ test('the units of a system service and of a user disable swap', async () => {
     );
 });
 
-test('a new server listens on IPv4 and IPv6, and repeating init keeps an IPv4 listener', async () => {
-  const flags = { folder: at('earlier'), 'public-url': 'https://keys.example.com:4566' };
-  assert.equal((await planOf(flags)).settings.listen.host, '::');
-  const earlier = await planOf({ ...flags, listen: '0.0.0.0:4566' });
-  mkdirSync(flags.folder);
-  writeFileSync(earlier.layout.settings, earlier.settingsText);
-  requireSameAnswers(await planOf(flags));
+test('a new server listens on IPv4 and IPv6', async () => {
+  const { settings } = await planOf({ 'public-url': 'https://keys.example.com:4566' });
+  assert.equal(settings.listen.host, '::');
 });

@@ -11,7 +11,6 @@ import { loadSettingsFile } from '../../src/cli/installation/machine-settings.ts
 import { readSealState } from '../../src/server/key-host/commands.ts';
 import { machineKinds } from '../../src/server/platform/machines/kinds.ts';
 import { kindNames } from '../../src/server/platform/machines/names.ts';
-import { read } from '../architecture/source.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 
@@ -62,7 +61,7 @@ for (const name of kindNames.filter((each) => machineKinds[each].admission === '
       'lockholm.yaml',
       ...(seal === 'with-copy' ? ['seal'] : []),
     ]);
-    // Version 0.5.0 wrote no README, so neither doctor nor a restore may need it.
+    // The README is only for people, so neither doctor nor a restore may need it.
     rmSync(at('safe/README.txt'));
     assert.deepEqual(await faults(), ['running']);
 
@@ -97,23 +96,6 @@ for (const name of kindNames.filter((each) => machineKinds[each].admission === '
     if (seal === 'with-copy') assert.equal(text('host/seal/seal'), text('safe/seal'));
     assert.deepEqual(await faults(), ['running']);
   });
-
-test('the files of a key host of version 0.4.0 are accepted, and left as they are', async (t) => {
-  const { at, init, faults, text, write } = setUp(t);
-  const earlier = (name: string) =>
-    read(`test/vectors/inherited/key-host-init/${name}`).replaceAll('DIR', at('host'));
-  const names = ['lockholm.yaml', 'lockholm.service'];
-  for (const name of names) write(`host/${name}`, earlier(name));
-  write('host/data/VERSION', '');
-  assert.deepEqual(await faults(), ['running', 'seal']);
-  for (const flags of ['--as-key-host --key-host-allow 127.0.0.1', '--as key-host --server 127.0.0.1'])
-    assert.equal((await init(`${flags} --folder host`)).code, 0);
-  assert.equal((await init('--as key-host --server 127.0.0.2 --folder host')).code, 2);
-  assert.deepEqual(
-    names.map((name) => text(`host/${name}`)),
-    names.map(earlier),
-  );
-});
 
 test('a tenant’s restore takes the settings of the zones that it is given, and never guesses the zones', async (t) => {
   const { init, write, answers, calls } = setUp(t);

@@ -17,11 +17,8 @@ const program = await (await import('../../src/main.ts')).programFor([]);
 const help = new Help();
 const nameOf = (command: Command): string =>
   command.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
-/** Hidden commands exist only for the units and scripts of earlier releases. */
-const listedIn = (command: Command): readonly Command[] =>
-  command.commands.filter((each) => help.visibleCommands(command).includes(each));
 const leavesOf = (command: Command): readonly Command[] =>
-  command.commands.length === 0 ? [command] : listedIn(command).flatMap(leavesOf);
+  command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
 const link = (text: string, heading: string): string =>
   `[${text}](#${heading.toLowerCase().replaceAll(' ', '-')})`;
 const paragraphs = (parts: readonly string[]): string => parts.filter((part) => part !== '').join('\n\n');

@@ -172,8 +172,8 @@ function unitSteps(): readonly Step[] {
 }
 
 /**
- * Throws Failure if an existing unit runs another script than this package's. The script of version 0.5.0
- * would ignore the pinned host key.
+ * Throws Failure if an existing unit runs another script than this package's. Another script could ignore the
+ * pinned host key.
  */
 function requireOwnScript(unit: string, script: string): void {
   if (existsSync(unit) && !readFileSync(unit, 'utf8').includes(script))

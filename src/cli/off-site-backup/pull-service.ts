@@ -7,7 +7,7 @@ import { Failure } from '../terminal/failure.ts';
 /** The name of the user, of the service and of its timer. */
 export const PULL = 'lockholm-pull';
 
-/** The environment file of the service. In version 0.5.0, the operator wrote it by hand. */
+/** The environment file of the service. For a repository in a bucket, the operator writes it by hand. */
 export const PULL_CONFIG = '/etc/lockholm-pull.conf';
 
 /**

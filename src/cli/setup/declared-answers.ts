@@ -26,7 +26,6 @@ import {
   ENGINE,
   IDENTITY_PROVIDER,
   issuerParty,
-  OWNER,
   SEAL,
   SEAL_FILE,
 } from '../../custody/names.ts';
@@ -238,42 +237,15 @@ const underJurisdictions = (names: readonly string[], laws: readonly Law[]): Rep
 
 /**
  * Declares a party's jurisdictions, or the operator's if no name is given. A name can also mean a group of
- * parties (see `groups`), and a member's own jurisdiction overrides that of its group. Earlier versions wrote
- * a group's jurisdiction for each member, so if all members agree, their facts are replaced too.
+ * parties, such as the operator's side. A member's own jurisdiction overrides that of its group.
  */
 const law: Topic = (answer, { known, facts }) => {
   const [given, laws] = answer.includes('=') ? pairOf(answer, 'NAME=LAW') : [OPERATOR, answer];
-  const name = known.party(given, facts);
-  const members = membersOf(name, facts);
-  const isOneAnswer = new Set(members.map((member) => jurisdictionsOf(member, facts).join())).size === 1;
-  return {
-    instead: underJurisdictions([name, ...(isOneAnswer ? members : [])], []).instead,
-    facts: underJurisdictions([name], jurisdictionsIn(laws)).facts,
-  };
+  return underJurisdictions([known.party(given, facts)], jurisdictionsIn(laws));
 };
 
-/**
- * The two groups of parties, the operator's side and the data owner's side, with the roles in each. Earlier
- * versions wrote a group's jurisdiction separately for each role.
- */
-const groups: ReadonlyMap<string, { readonly owner: string; readonly kinds: readonly string[] }> = new Map([
-  [OPERATOR, { owner: OPERATOR, kinds: ['staff', 'service-account', 'keeper', 'root'] }],
-  [OWNER, { owner: TENANT, kinds: ['tenant', 'root-credential', 'hsm-administrator', 'crypto-user'] }],
-]);
-
-/**
- * Expands a group to its declared members, plus the report's placeholder for each role that has no declared
- * party.
- */
-function membersOf(name: string, facts: readonly DeclaredItem[]): readonly string[] {
-  const group = groups.get(name);
-  if (group === undefined) return [];
-  const parties = facts.filter(({ fact }) => fact === 'party');
-  return [
-    ...parties.flatMap((each) => (each.owner === group.owner ? (each.party ?? []) : [])),
-    ...group.kinds.filter((kind) => parties.every((each) => each.kind !== kind)),
-  ];
-}
+/** The roles on the data owner's side. */
+const tenantRoles: readonly string[] = ['tenant', 'root-credential', 'hsm-administrator', 'crypto-user'];
 
 /** The roles that `--role` accepts. */
 const roles = partyKinds.filter((kind) => !kind.startsWith('thief') && kind !== 'former-administrator');
@@ -283,7 +255,7 @@ const role: Topic = (answer) => {
   const [name, kind] = pairOf(answer, 'NAME=ROLE');
   if (!roles.some((each) => each === kind)) throw usage(`A role is one of ${roles.join(', ')}.`);
   const isExternalPrincipal = kind.endsWith('-provider') || ['other-account', 'network'].includes(kind);
-  const owner = groups.get(OWNER)?.kinds.includes(kind) ? TENANT : isExternalPrincipal ? name : OPERATOR;
+  const owner = tenantRoles.includes(kind) ? TENANT : isExternalPrincipal ? name : OPERATOR;
   return { instead: [{ fact: 'party', party: name }], facts: [party(name, kind, owner)] };
 };
 

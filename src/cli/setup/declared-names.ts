@@ -43,8 +43,6 @@ export class UnknownParty extends Failure {}
 function builtInCalled(words: string): string | undefined {
   const plain = (text: string) => text.toLowerCase().replaceAll('’', "'").replace('the ', '');
   if (plain(words) === plain(partyText('provider'))) return OPERATOR;
-  // Version 0.5.0 printed this name, so scripts may use it.
-  if (plain(words) === 'hosting company') return 'host-provider';
   return builtInParties.find((party) => plain(partyText(party)) === plain(words));
 }
 
@@ -99,7 +97,7 @@ export class DeclaredNames {
    */
   isTenant(name: string, facts: readonly DeclaredItem[]): boolean {
     // A declared kind takes precedence, because an account may share its name with a declared person. The
-    // kind `root` does not, because earlier versions declared accounts with that kind.
+    // kind `root` does not, because `--root` gives that kind to an account's name while no server is running.
     const kind = facts.find(({ fact, party }) => fact === 'party' && party === name)?.kind;
     if (kind !== undefined && kind !== 'root') return kind === TENANT;
     if (parseAccountId(name) || this.#accountNames.includes(name)) return Boolean(this.accountId(name));

@@ -54,12 +54,9 @@ export const isFolderOf = ({ link }: MachineKind, data: string): boolean => exis
 export const keyFileOf = ({ kind, settings }: HostPlan): string =>
   kind.seal === 'with-copy' ? settings.keyHostKey : join(settings.data, `${kind.link.command}-key`);
 
-/**
- * Returns the answers that would produce a host's configuration file, which may be in the current or the
- * earlier format. Throws Failure.
- */
+/** Returns the answers that would produce a host's configuration file. Throws Failure. */
 export function answersInFile(config: string, kind: MachineKind): Answers {
-  const { machines: _, 'key-host-allow': __, ...others } = readAnswers({ answers: config });
+  const { machines: _, ...others } = readAnswers({ answers: config });
   const settings = writtenSettings({ settings: config });
   const { allow, profile, zones, address } = settings.servers;
   return {

@@ -3,7 +3,6 @@
  * the custody report, and the rules for its custodians, the approvers in multi-party approval. Nothing in
  * this file changes the machine.
  */
-import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { Document } from 'yaml';
 import { messageOf } from '../../base/errors.ts';
@@ -18,7 +17,6 @@ import { parseRules } from '../../verify/approvals/rules-file.ts';
 import { DeclarationsFile } from '../installation/declarations-file.ts';
 import { type Layout, layoutFor } from '../installation/layout.ts';
 import { setMachines } from '../installation/machine-settings.ts';
-import { readAsRestored } from '../installation/outdated-copy.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { declareAnswers, jurisdictionsOf } from './declared-answers.ts';
@@ -66,7 +64,7 @@ export function planServer(answers: Answers): Plan {
   if (ofMachine !== undefined)
     throw new Failure(`--${ofMachine.key} is not for a server: add --as.`, EXIT_USAGE);
   const [domain] = hostNameOf(url.origin);
-  const { listen = listenFor(url, layout), account = answers['sign-in-account'] } = answers;
+  const { listen = listenFor(url), account = answers['sign-in-account'] } = answers;
   if (account !== (answers['sign-in-account'] ?? account))
     throw new Failure('Give --account or --sign-in-account, but not both.', EXIT_USAGE);
   const company = account === FIRST_ACCOUNT ? undefined : account;
@@ -117,12 +115,9 @@ export function planServer(answers: Answers): Plan {
 
 /**
  * Returns the default of `listen`, which is all IPv4 and IPv6 addresses unless the URL is a loopback address.
- * A server that already listens on `0.0.0.0` keeps that address, so that `init` can be repeated.
  */
-function listenFor({ hostname: host, port }: URL, { settings }: Layout): string {
-  const earlier = existsSync(settings) ? readAsRestored(settings, settings) : undefined;
-  const every = earlier?.listen.host === '0.0.0.0' ? '0.0.0.0' : '[::]';
-  return `${isLoopback(host.replace(/^\[|\]$/g, '')) ? host : every}:${port || 443}`;
+function listenFor({ hostname: host, port }: URL): string {
+  return `${isLoopback(host.replace(/^\[|\]$/g, '')) ? host : '[::]'}:${port || 443}`;
 }
 
 /** Adds the declarations that `lockholm custody declare` would add with the same options. */

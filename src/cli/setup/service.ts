@@ -205,11 +205,9 @@ export function unitText({ layout, settings }: Site): string {
 export function commandsForNewFolders({ layout, settings }: Site): readonly string[] {
   if (!layout.isSystem || !existsSync(layout.unit)) return [];
   const unit = readFileSync(layout.unit, 'utf8').replaceAll('\n', ' ');
-  // The unit that version 0.3.0 wrote makes every folder read-only that it does not name.
-  const isStrict = unit.includes('ProtectSystem=strict');
   return writtenFolders(settings).flatMap((folder) => {
     const entry = quote(`-${folder}`);
-    const isReadOnly = (isStrict || isSystemFolder(folder)) && !unit.includes(`${entry} `);
+    const isReadOnly = isSystemFolder(folder) && !unit.includes(`${entry} `);
     const belongsToRoot = statSync(folder, { throwIfNoEntry: false })?.uid === 0;
     const giveAway = `chown -R lockholm: ${quoteForShell(folder)}  # only if nothing else is in it`;
     const allow = `printf '[Service]\\nReadWritePaths=%s\\n' ${quoteForShell(entry)} >> ${layout.unit} && systemctl daemon-reload`;

@@ -137,7 +137,7 @@ const fileStep = (what: string, path: string, text: string): Step => [
 ];
 
 /** Returns the steps that install the weekly checks of a server. */
-export const routineCheckSteps = (site: Site, isAnotherNode: boolean): readonly Step[] => [
+const routineCheckSteps = (site: Site, isAnotherNode: boolean): readonly Step[] => [
   fileStep('checks', site.layout.checkUnit, checkUnitText(site, isAnotherNode)),
   fileStep('timer', site.layout.checkTimer, checkTimerText),
 ];

@@ -5,9 +5,6 @@ import { INIT_HEADINGS } from './init-help-groups.ts';
 /** The last heading, for commands and options that a company with a single operator does not need. */
 export const FOR_PROVIDERS = 'Service providers and multi-party approval:';
 
-/** The names that some commands had in 0.5.0. They still work as aliases, but the help leaves them out. */
-const FORMER_NAME = /\|(?:give-up|rehearse)\b/;
-
 /**
  * Returns a heading's position in the help. Headings that are not listed here come first, in the order in
  * which they were added.
@@ -19,10 +16,7 @@ export const helpLayout: HelpConfiguration = {
   // `help` works everywhere, and need not be listed.
   visibleCommands: (command) => new Help().visibleCommands(command).filter((each) => each.name() !== 'help'),
   subcommandTerm: (command) =>
-    command.parent?.parent
-      ? new Help().subcommandTerm(command).replace(' [options]', '').replace(FORMER_NAME, '')
-      : command.name(),
-  commandUsage: (command) => new Help().commandUsage(command).replace(FORMER_NAME, ''),
+    command.parent?.parent ? new Help().subcommandTerm(command).replace(' [options]', '') : command.name(),
   groupItems: (all, visible, headingOf) => {
     const groups = [...new Help().groupItems(all, visible, headingOf)];
     return new Map(groups.sort(([a], [b]) => rankOf(a) - rankOf(b)));

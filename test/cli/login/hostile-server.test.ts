@@ -1,7 +1,7 @@
 /** What `lockholm login` refuses before it opens a browser. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { globSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -10,7 +10,7 @@ import { after, type TestContext, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { discover, listRoles } from '../../../src/cli/commands/login/discover.ts';
 import { registerLogin } from '../../../src/cli/commands/login/index.ts';
-import { type Login, saveLogin, withLock } from '../../../src/cli/commands/login/state.ts';
+import { LOGIN_VERSION, saveLogin, withLock } from '../../../src/cli/commands/login/state.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
@@ -99,16 +99,21 @@ test('credentials that a shell would evaluate are rejected, from the server and 
     expires: Date.now() + 3_600_000,
     scope: '',
   };
-  const run = async (sessions: Login['sessions'] = {}) => {
+  const run = async () => {
     const provider = { issuer: origin, clientId: 'for-credentials' };
-    const saved = { server, provider, choices: {}, signedIn: -1, roles: { [role]: 'arn' }, tokens, sessions };
-    await withLock(server.origin, () => saveLogin({ version: 1, ...saved }));
+    const saved = {
+      server,
+      provider,
+      choices: {},
+      signedIn: -1,
+      roles: { [role]: 'arn' },
+      tokens,
+      sessions: {},
+    };
+    await withLock(server.origin, () => saveLogin({ version: LOGIN_VERSION, ...saved }));
     return login({}, server.origin, '--credentials', role);
   };
   assert.equal(JSON.parse((await run()).stdout).SecretAccessKey, valid.SecretAccessKey);
-  const credentials = { accessKeyId: 'A', secretAccessKey: '$(evil)' };
-  const cached = await run({ [role]: { credentials, expires: Date.now() + 3_600_000 } });
-  assert.equal(JSON.parse(cached.stdout).SecretAccessKey, valid.SecretAccessKey);
   for (const member of ['AccessKeyId', 'SecretAccessKey', 'SessionToken'])
     for (const value of [
       '$(evil)',
@@ -151,7 +156,7 @@ test('a provider that calls itself otherwise is refused', async () => {
 test("another key for the server's log needs a new confirmation", async () => {
   const provider = { issuer: origin, clientId: 'lockholm' };
   const pinned = { server: { origin, region, logKey: 'pinned' }, provider, choices: {}, signedIn: 0 };
-  await withLock(origin, () => saveLogin({ version: 1, ...pinned, roles: {}, sessions: {} }));
+  await withLock(origin, () => saveLogin({ version: LOGIN_VERSION, ...pinned, roles: {}, sessions: {} }));
   const outputOf = async (logKey: string) => Object.values(await login({ logKey }, origin)).join('\n');
   assert.match(await outputOf('another'), /has changed since your last login/);
   assert.doesNotMatch(await outputOf('pinned'), /has changed since your last login/);
@@ -179,7 +184,9 @@ test('a join file is told from a server by its spelling, and each has its own op
 test('another issuer, client or CA than at the last login needs a new confirmation', async () => {
   const provider = { issuer: origin, clientId: 'lockholm' };
   const empty = { choices: { device: true }, signedIn: 1, roles: {}, sessions: {} };
-  await withLock(origin, () => saveLogin({ version: 1, server: { origin, region }, provider, ...empty }));
+  await withLock(origin, () =>
+    saveLogin({ version: LOGIN_VERSION, server: { origin, region }, provider, ...empty }),
+  );
   assert.match((await login({})).stderr, /offers no sign-in with a code/);
   for (const change of [
     { issuer: `${origin}/other` },
@@ -206,7 +213,7 @@ test('--yes does not give up a pinned CA, and does not give one client to two se
   const server = { origin: secure.origin, region, ca: rootCertificates[0] };
   const empty = { choices: {}, signedIn: 0, roles: {}, sessions: {} };
   const provider = { issuer: origin, clientId };
-  await withLock(secure.origin, () => saveLogin({ version: 1, server, provider, ...empty }));
+  await withLock(secure.origin, () => saveLogin({ version: LOGIN_VERSION, server, provider, ...empty }));
   const unpinned = await run();
   assert.equal(unpinned.code, 2);
   assert.match(unpinned.stderr, /any CA that this machine trusts.*has changed/s);
@@ -231,3 +238,30 @@ async function startSecureServer(t: TestContext, status: number, answer: () => o
   writeFileSync(caFile, tls.cert);
   return { origin: `https://127.0.0.1:${(secure.address() as AddressInfo).port}`, ca: tls.cert, caFile };
 }
+
+test('the login of another version is refused, and left unchanged', async (t) => {
+  const other = 'http://127.0.0.1:9';
+  const provider = { issuer: other, clientId: 'lockholm' };
+  const saved = {
+    server: { origin: other, region },
+    provider,
+    choices: {},
+    signedIn: 0,
+    roles: {},
+    sessions: {},
+  };
+  await withLock(other, () => saveLogin({ version: LOGIN_VERSION, ...saved }));
+  const files = globSync(join(env.XDG_STATE_HOME, 'lockholm/logins/*.json'));
+  const path = files.find((each) => readFileSync(each, 'utf8').includes(`"${other}"`)) ?? '';
+  t.after(() => rmSync(path));
+  for (const [version, message] of [
+    [LOGIN_VERSION - 1, /written by a development version/],
+    [LOGIN_VERSION + 1, /is from another release/],
+  ] as const) {
+    const text = JSON.stringify({ version, ...saved });
+    writeFileSync(path, text);
+    const { code, stderr } = await login({}, other, '--yes');
+    assert.match(stderr, message);
+    assert.deepEqual([code, readFileSync(path, 'utf8')], [1, text]);
+  }
+});

@@ -68,10 +68,10 @@ test('a profile that login has not written for this server is never replaced', a
   assert.equal(read(), before);
 });
 
-test('a profile from version 0.5.0 gets the script, and keeps her own settings', async () => {
+test('a profile follows the script to another state folder, and keeps her own settings', async () => {
   await save({});
   const current = read().replace('region = us-east-1', 'region = eu-north-1');
-  writeFileSync(target, current.replace(scriptCommand(), '/opt/lockholm-0.5.0/bin/lockholm'));
+  writeFileSync(target, current.replace(scriptCommand(), '/other/lockholm/credential-process'));
   await save({});
   assert.equal(read(), current);
 });

@@ -126,40 +126,45 @@ test('after random changes and killed runs, both sides have the same data and de
   assert.deepEqual(await decisionsOf(here), await decisionsOf(there));
 });
 
-test('a large loss needs a decision, and so does any loss of what 0.5.0 copied into a closed bucket', async () => {
-  const { from, to, migrate, cutOver } = await newAccount('300000000002');
-  const buckets = ['emptied', 'old-closed', 'old-open'];
+test('a large loss needs a decision, and records of another version stop the run', async () => {
+  const id = '300000000002';
+  const { from, to, migrate, cutOver } = await newAccount(id);
+  const buckets = ['emptied', 'thinned'];
   for (const Bucket of buckets) {
     await from.s3.createBucket({ Bucket });
     for (const Key of KEYS) await from.s3.putObject({ Bucket, Key, Body: Key });
   }
   await migrate(0);
-
-  // The records of 0.5.0 differ only in that they lack `isMirror`.
-  const lockholm = lockholmOf({
-    endpoint: servers[1].endpoint,
-    credentials: await to.s3.config.credentials(),
-  });
-  const Source = new URL(servers[0].endpoint).host;
-  for (const { Name, Value: Expected } of (await lockholm('ListMigrationRecords', { Source })).Records) {
-    const Value = Expected.replace(',"isMirror":true', '');
-    if (Name.includes(':::old-')) await lockholm('PutMigrationRecord', { Source, Name, Value, Expected });
-  }
-  await to.s3.deleteBucketPolicy({ Bucket: 'old-open' });
   for (const Bucket of buckets) await from.s3.deleteObject({ Bucket, Key: 'a' });
   await from.s3.deleteObject({ Bucket: 'emptied', Key: 'b' });
   const counts = () =>
     Promise.all(buckets.map(async (Bucket) => (await to.s3.listObjectsV2({ Bucket })).KeyCount));
 
+  const call = lockholmOf({ endpoint: servers[1].endpoint, credentials: await to.s3.config.credentials() });
+  const [Source, Name] = [new URL(servers[0].endpoint).host, `${id} arn:aws:s3:::thinned`];
+  const list = async () => (await call('ListMigrationRecords', { Source })).Records;
+  const current = (await list()).find((each) => each.Name === Name)?.Value ?? '';
+  for (const [version, message] of [
+    [undefined, /thinned was written by a development version.*Nothing was changed/],
+    [2, /thinned is from a newer version/],
+  ] as const) {
+    const Value = JSON.stringify({ ...JSON.parse(current), version });
+    await call('PutMigrationRecord', { Source, Name, Value, Expected: current });
+    const before = await list();
+    const line = `migrate --from from-${id} --profile to-${id} --region us-east-1 --yes`;
+    const { code, stderr } = await lockholm(line.split(' '), { env });
+    assert.match(stderr, message);
+    assert.deepEqual([code, await list(), await counts()], [1, before, [3, 3]]);
+    await call('PutMigrationRecord', { Source, Name, Value: current, Expected: Value });
+  }
+
   const undecided = await cutOver(3);
-  assert.deepEqual(undecided.plan.deletions, { 'arn:aws:s3:::emptied': 2, 'arn:aws:s3:::old-closed': 1 });
-  assert.deepEqual([undecided.decisions.length, undecided.opened], [2, []]);
-  assert.deepEqual(undecided.subjects('cut-over'), ['arn:aws:s3:::old-open']);
-  assert.deepEqual(await counts(), [3, 3, 3]);
-  const accepted = await cutOver(3, accepting(undecided));
-  assert.deepEqual(accepted.subjects('differs-after-cutover'), ['s3://old-open/a']);
+  assert.deepEqual(undecided.plan.deletions, { 'arn:aws:s3:::emptied': 2, 'arn:aws:s3:::thinned': 1 });
+  assert.deepEqual([undecided.decisions.length, undecided.opened], [1, []]);
+  assert.deepEqual(await counts(), [3, 2]);
+  const accepted = await cutOver(0, accepting(undecided));
   assert.equal(accepted.opened.length, 2);
-  assert.deepEqual(await counts(), [1, 2, 3]);
+  assert.deepEqual(await counts(), [1, 2]);
 });
 
 test('a bucket that another user has created, or that mirrors another account, is not the mirror', async () => {

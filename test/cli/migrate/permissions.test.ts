@@ -112,7 +112,7 @@ test('an ARN of the source must name the resource that would be written', () => 
 
 test('a user that was deleted here is copied again only before the cutover', () => {
   const wanted = digestOf('user');
-  const record = { state: 'done', source: wanted, wanted, here: wanted, isMirror: true } as const;
+  const record = { state: 'done', source: wanted, wanted, here: wanted } as const;
   const facts = { record, wanted, here: ABSENT, isResource: true, isStepwise: false };
   assert.deepEqual([reconcileMirrored(facts), reconcileInUse(facts)], ['write', 'removed-here']);
 });

@@ -84,18 +84,6 @@ test('replaces the earlier answer to the same question, and nothing else', async
   );
 });
 
-test('a new jurisdiction for the operator replaces the one that an earlier version wrote for each of its people', async () => {
-  const config = join(folder.path, 'earlier.yaml');
-  const by = { 'declared-by': 'Eve', 'declared-at': '2026-11-24' };
-  const people = ['staff', 'service-account', 'keeper', 'root'];
-  await writeFile(
-    config,
-    JSON.stringify({ facts: people.map((party) => ({ fact: 'law', party, law: 'DE', ...by })) }),
-  );
-  await declare({ ...none, config, law: ['operator=us'] }, {});
-  assert.deepEqual(factsIn(config), [['law', 'operator', 'US']]);
-});
-
 test('a misspelled party, jurisdiction or account is refused with a suggestion, and nothing is written', async () => {
   const config = join(folder.path, 'misspelled.yaml');
   for (const [options, message] of [

@@ -217,7 +217,7 @@ test('custodians and the holders of a quorum have the operator’s jurisdiction,
 });
 
 test('a jurisdiction can be declared under the words that an answer uses for a party', () => {
-  const meant = ['the hosting company', 'The seal’s holders', 'backup provider', 'AWS', 'the provider'].map(
+  const meant = ['the hosting provider', 'The seal’s holders', 'backup provider', 'AWS', 'the provider'].map(
     (name) => known().party(name, []),
   );
   assert.deepEqual(meant, ['host-provider', 'slot-holders', 'backup-provider', 'xks-provider', 'operator']);

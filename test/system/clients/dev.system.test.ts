@@ -223,10 +223,10 @@ test('an in-memory server can be awaited, and leaves no files', async () => {
       .flatMap((folder) => readdirSync(folder))
       .some((name) => name.startsWith(`lockholm-run-${pid}-`));
   assert.ok(isThere());
-  assert.equal((await lockholm(['admin', 'wait', '--endpoint', endpoint])).code, 0);
+  assert.equal((await lockholm(['admin', 'wait', '--endpoint-url', endpoint])).code, 0);
   await stop();
   assert.ok(!isThere());
-  const { code, stderr } = await lockholm(['admin', 'wait', '--endpoint', endpoint, '--timeout', '0.2']);
+  const { code, stderr } = await lockholm(['admin', 'wait', '--endpoint-url', endpoint, '--timeout', '0.2']);
   assert.equal(code, 1);
   assert.match(stderr, /is not ready after 0.2 s: /);
 });

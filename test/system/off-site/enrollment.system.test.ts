@@ -208,12 +208,11 @@ test('the right code completes the enrollment with a first pull, whose age docto
   assert.match(output, new RegExp(`last good pull ended \\d+ minutes? ago: /mnt/copies/lockholm/${run}`));
 });
 
-test('that pull used the same configuration file as version 0.6.0 writes', async () => {
+test('the configuration file of that pull pins the server’s host key', async () => {
   const [, key = ''] = (await server.run('cat /etc/ssh/ssh_host_ed25519_key.pub')).split(' ');
-  const fixture = await vault.run('cat /opt/lockholm/test/vectors/0.6.0/lockholm-pull.conf');
   assert.equal(
     await vault.run('cat /etc/lockholm-pull.conf'),
-    fixture.replace('=PORT', `=${sshPort}`).replace('=KEY', `=${key}`),
+    `SOURCE=root@127.0.0.1:\nSSH_PORT=${sshPort}\nHOST_KEY=${key}\nFOLDER=/mnt/copies/lockholm\n`,
   );
 });
 
@@ -235,7 +234,7 @@ test('another server never gets a folder that has runs', async () => {
   assert.match(await vault.run(ADD_SERVER, { code: 2, input }), /init --as off-site-backup/);
 });
 
-test('a setup of version 0.5.0 keeps pulling, and doctor reports its age', async () => {
+test('a configuration without HOST_KEY uses known_hosts, and doctor reports its age', async () => {
   const [type, key] = (await server.run('cat /etc/ssh/ssh_host_ed25519_key.pub')).split(' ');
   await server.run("sed -i 's/lockholm-off-site-backup$/lockholm-pull@vault/' .ssh/authorized_keys");
   await vault.run(`

@@ -20,7 +20,7 @@
 {{- with .Values.tls.secret }}
   {{- $secrets = concat $secrets (list (list . "tls.crt" "tls.secret") (list . "tls.key" "tls.secret")) }}
 {{- end }}
-{{- with (.Values.proxy).secret }}
+{{- with .Values.proxy.secret }}
   {{- $secrets = append $secrets (list . "https-proxy" "proxy.secret") }}
 {{- end }}
 {{- range .Values.extraSecrets }}

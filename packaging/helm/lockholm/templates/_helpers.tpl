@@ -35,8 +35,7 @@ admin-listen: "[::]:4568"
 admin-peers: {{ .Release.Name }}-peers:4568
 drain-timeout: {{ .Values.shutdown.drainSeconds }}
 backup-stop-timeout: {{ .Values.shutdown.backupSeconds }}
-{{- /* `helm upgrade --reuse-values` from an earlier chart has no `proxy`. */}}
-{{- $proxy := .Values.proxy | default dict }}
+{{- $proxy := .Values.proxy }}
 {{- range $scheme := list "https" "http" }}
 {{- with get $proxy $scheme }}
 {{- if or (contains "@" .) $proxy.secret }}

@@ -66,7 +66,7 @@ spec:
             - name: LOCKHOLM_{{ $name | upper | replace "-" "_" }}
               value: {{ ternary $value (toJson $value) (kindIs "string" $value) | quote }}
             {{- end }}
-            {{- with (.Values.proxy).secret }}
+            {{- with .Values.proxy.secret }}
             - name: LOCKHOLM_HTTPS_PROXY
               valueFrom: {secretKeyRef: {name: {{ quote . }}, key: https-proxy}}
             - name: LOCKHOLM_HTTP_PROXY

@@ -4,7 +4,7 @@
 
 import { existsSync } from 'node:fs';
 import { resolve as resolvePath } from 'node:path';
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { awsFiles, noProfiles } from '../../../base/aws/profiles/files.ts';
 import {
   endpointInEnvironment,
@@ -53,12 +53,10 @@ const defineCommand = (program: Command) =>
       program
         .command('wait')
         .description('Wait until the server is ready')
-        .addOption(new Option('--endpoint <url>').hideHelp())
         .option('--timeout <seconds>', 'fail if the server is not ready within this time', '60'),
     ),
   );
 
-/** The command's options. The hidden flag `--endpoint` is the former name of `--endpoint-url`. */
 type Options = ProfileOptions & Omit<OptionsOf<typeof defineCommand>, keyof ProfileOptions>;
 
 export function registerWait(program: Command, settingsFor: (flags: Flags) => ListenSettings): void {
@@ -74,7 +72,7 @@ export function registerWait(program: Command, settingsFor: (flags: Flags) => Li
     const { listen, tls, tlsCert } = settingsFor(givenFlags(command));
     const scheme = tls === 'off' && tlsCert === null ? 'http' : 'https';
     const configured = localEndpoint(listen.host, listen.port, scheme);
-    const Endpoint = await untilReady({ endpointUrl: options.endpoint, ...options }, configured, namesServer);
+    const Endpoint = await untilReady(options, configured, namesServer);
     if (options.json) printJson({ Endpoint });
   });
 }

@@ -68,7 +68,6 @@ const defineCommand = (custody: Command) =>
           '--machine <name>',
           'the machine that these facts describe (default: the server, or a tenant’s only machine)',
         )
-        .addOption(new Option('--host <name>').hideHelp())
         .optionsGroup('For the operator only:')
         .option(
           '--self-hosted <yes|no>',
@@ -123,7 +122,6 @@ const defineCommand = (custody: Command) =>
     ),
   );
 
-/** The command's options. The hidden flag `--host` is the name that `--machine` had in version 0.3. */
 type Given = OptionsOf<typeof defineCommand, keyof Answers>;
 
 /** The options, with `data` optional, because this command resolves the data folder itself. */
@@ -148,19 +146,18 @@ export async function declare(
   const flags = { config: file?.isNew ? undefined : named, data: options.data };
   const { data } = asUsageError(() => loadSettings({ flags, env: others, cwd: process.cwd() }));
   recordDataFolder(data, { config, data: options.data });
-  const machine = options.machine ?? options.host;
   // With `--config`, act as the operator even without a data folder, because the server may not have started
   // yet.
   const isForNewServer = config !== undefined && !options.profile && !options.endpointUrl;
   if (!isForNewServer && (await actsAsTenant({ ...options, data })))
-    return declareAsTenant({ ...options, data, machine }, on);
+    return declareAsTenant({ ...options, data }, on);
   if (env.LOCKHOLM_FACTS !== undefined)
     throw new Failure(
       'LOCKHOLM_FACTS is set, and overrides the configuration file: unset it first.',
       EXIT_USAGE,
     );
   const target = file ?? (await DeclarationsFile.open(await settingsFileOf(data)));
-  await declareAsOperator({ ...options, data, machine: machine ?? hostname() }, target, on);
+  await declareAsOperator({ ...options, data, machine: options.machine ?? hostname() }, target, on);
 }
 
 /** Writes the answers to the configuration file as facts, and applies them to the server if it is running. */
@@ -209,7 +206,7 @@ async function settingsFileOf(data: string): Promise<string> {
   if (running === undefined) return resolve(DEFAULT_FILE);
   if (running.SettingsFile === undefined)
     throw new Failure(
-      'The server runs an earlier release. Name its configuration file with --config.',
+      'The server does not report its configuration file. Name that file with --config.',
       EXIT_USAGE,
     );
   if (basename(running.SettingsFile) === DEFAULT_FILE || isSettingsFile(running.SettingsFile))

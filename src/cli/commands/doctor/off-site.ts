@@ -21,9 +21,7 @@ import { type Finding, type Findings, fault, passUnless, problem, skipped } from
 const MAX_AGE_MS = 2 * DAY_MS;
 const MINUTE_MS = 60_000;
 
-/**
- * Whether this machine is set up to pull backups, either by `lockholm init` or by hand, as in version 0.5.0.
- */
+/** Whether this machine is set up to pull backups, by `lockholm init` or, for a bucket, by hand. */
 export const isBackupMachine = (): boolean => existsSync(PULL_CONFIG) || existsSync(PENDING_CONFIG);
 
 function describeAge(milliseconds: number): string {

@@ -136,9 +136,7 @@ const timer: Check = (doctorContext) => {
   if (!existsSync(layout.checkTimer))
     return note(
       'No timer verifies the audit log and runs doctor every week.',
-      existsSync(layout.unit)
-        ? `lockholm init${layout.isSystem ? '' : ` --folder ${quoteForShell(layout.folder)}`}`
-        : `${doctorContext.command('audit', 'verify')} && ${doctorContext.command('doctor')}  # from cron`,
+      `${doctorContext.command('audit', 'verify')} && ${doctorContext.command('doctor')}  # from cron`,
     );
   if (ActiveState !== 'active') return problem('The weekly checks do not run.', enableChecksLine(layout));
   return passUnless(

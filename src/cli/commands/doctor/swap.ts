@@ -1,8 +1,8 @@
 /**
  * Checks that keys cannot be written to unencrypted swap: docs/deployment/production-setup.md#swap.
  *
- * For a running server or host, the check reads the limit that the kernel enforces, and not the unit file. An
- * upgrade keeps the old unit, and systemd ignores `MemorySwapMax` on a system with cgroup v1.
+ * For a running server or host, the check reads the limit that the kernel enforces, and not the unit file,
+ * because systemd ignores `MemorySwapMax` on a system with cgroup v1.
  */
 import { describeMachine } from '../../client/key-host-client.ts';
 import { quoteForShell } from '../../terminal/output.ts';
@@ -26,8 +26,7 @@ export async function checkSwap(doctorContext: DoctorContext, root = '/'): Promi
   if (doctorContext.status === undefined && !doctorContext.outage?.isRunning)
     return needsLimit ? setLimit : skipped(`This machine has ${swap}. Run doctor again while Lockholm runs.`);
 
-  // Fall back to systemd's process ID, because a sealed server and a host on version 0.5.0 do not report
-  // their own.
+  // Fall back to systemd's process ID, because a sealed server does not report its own.
   const pid = (await findReportedPid(doctorContext)) ?? Number(unit.MainPID ?? 0);
   const limit = pid === 0 ? undefined : readSwapLimit(root, pid);
   if (limit === 'disabled') return PASSED;

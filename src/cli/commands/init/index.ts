@@ -10,7 +10,6 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type Command, Option } from 'commander';
-import { readLastDrill } from '../../../server/backup/drill-record.ts';
 import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';
 import { hostsIn } from '../../../server/settings/machine-entries.ts';
 import { renamings } from '../../../server/settings/renamed.ts';
@@ -32,10 +31,9 @@ import {
 import { hideProxyCredentials, proxyAnswers, withEnvironmentProxies } from '../../setup/proxy.ts';
 import { type Answers, questions, unaskedSettings } from '../../setup/questions.ts';
 import { findSettingsCopy } from '../../setup/recovery-folder.ts';
-import { enableChecksLine } from '../../setup/routine-checks.ts';
 import { sealOrKey } from '../../setup/service.ts';
 import { showAdministrators, showLoginLine } from '../../setup/sign-in.ts';
-import { nodeSteps, routineCheckSteps, runSteps, type Step, serverSteps } from '../../setup/steps.ts';
+import { nodeSteps, runSteps, type Step, serverSteps } from '../../setup/steps.ts';
 import {
   showCostOfSeal,
   showGrowthOfLog,
@@ -92,7 +90,6 @@ export function registerInit(program: Command): void {
         'set up a machine of this kind instead of a server; see docs/deployment/hosts.md and docs/operations/off-site-backups.md',
       ).choices([...kindNames, OFF_SITE_BACKUP]),
     )
-    .addOption(new Option('--as-key-host').hideHelp().conflicts('as'))
     .option(
       '--machine <codes>',
       'enroll the hosts that printed these codes, separated by commas; - reads the codes from standard input, which is safer',
@@ -123,12 +120,10 @@ export function registerInit(program: Command): void {
     const flags = givenFlags(command);
     if (options.as === OFF_SITE_BACKUP)
       return (await import('../../off-site-backup/init.ts')).initBackupMachine(flags);
-    const given = withoutFormerNames(
-      readAnswers(
-        Object.fromEntries(command.options.map((each) => [each.name(), flags[each.attributeName()]])),
-      ),
+    const given = readAnswers(
+      Object.fromEntries(command.options.map((each) => [each.name(), flags[each.attributeName()]])),
     );
-    const kind = (options.asKeyHost ? 'key-host' : options.as) ?? (restore && kindOfRecoveryFolder(restore));
+    const kind = options.as ?? (restore && kindOfRecoveryFolder(restore));
     if (options.stolen && (kind || restore === undefined || options.from === undefined))
       throw refusal(
         '--stolen needs --restore with a server’s recovery folder, and --from with the backup to restore.',
@@ -163,10 +158,6 @@ function kindOfRecoveryFolder(folder: string): KindName | undefined {
   const copy = findSettingsCopy(folder);
   return kindOfFile(copy && join(folder, copy));
 }
-
-/** Renames `--key-host-allow`, from version 0.4.0, to its current name `--server`. */
-const withoutFormerNames = ({ 'key-host-allow': server, ...others }: Answers): Answers =>
-  server === undefined ? others : { server, ...others };
 
 /** Throws Failure if an option was given that applies only to another kind of machine. */
 function refuseOtherOptions(options: MachineOptions, kind: KindName | undefined): void {
@@ -214,7 +205,6 @@ async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Pr
   if (existsSync(settings) && existsSync(unit)) {
     if (Object.keys(given).some((key) => key !== 'folder'))
       requireSameAnswers(planServer(withDetected(await completeAnswers(given, terminal), layout)));
-    if (!existsSync(layout.checkTimer)) return addRoutineChecks(layout, isDryRun);
     return print(
       `The server of ${settings} is set up, and nothing was changed. To check it: lockholm doctor`,
     );
@@ -256,17 +246,6 @@ function withDetected(answers: Answers, layout: Layout): Answers {
   const written = writtenSettings(layout);
   const ca = written.signInCa === null ? {} : { 'sign-in-ca': written.signInCa };
   return { ...proxyAnswers(written), ...ca, ...answers };
-}
-
-/**
- * Installs the timer for the weekly `doctor` and `audit verify` on a server that version 0.4.0 set up without
- * them. In a high-availability cluster, a node that has run a restore drill is treated as the first node.
- */
-async function addRoutineChecks(layout: Layout, isDryRun: boolean): Promise<void> {
-  const settings = writtenSettings(layout);
-  const isAnotherNode = settings.store !== null && (await readLastDrill(settings.data)) === undefined;
-  await runSteps(routineCheckSteps({ layout, settings }, isAnotherNode), isDryRun);
-  if (!isDryRun) print(`\nNext:\n  ${enableChecksLine(layout)}`);
 }
 
 async function addNode({ folder, ...others }: Answers, codes: Codes, isDryRun: boolean): Promise<void> {

@@ -86,7 +86,10 @@ async function rewriteConfig({ server, account, roles, prefix }: Offer): Promise
 
 const processArguments = (origin: string): string => ` login ${quoteForProfile(origin)} --credentials `;
 
-/** Points the server's profiles at the current script, and keeps the user's own settings in them. */
+/**
+ * Points the server's profiles at the script, whose path changes with XDG_STATE_HOME. The user's own settings
+ * in those profiles are kept.
+ */
 const withCurrentProgram = (config: string, origin: string): string =>
   config.replace(/^credential_process = .*/gm, (line) => {
     const start = line.indexOf(processArguments(origin));

@@ -22,6 +22,7 @@ import { connect, revoke } from './provider.ts';
 import { openSession } from './renew.ts';
 import {
   type Choices,
+  LOGIN_VERSION,
   type Login,
   listLogins,
   readLogin,
@@ -68,7 +69,7 @@ export async function signIn({ origin, fingerprint, choices, yes }: SignInReques
       ...roles.map((role) => [keyOf(role), role.arn] as const),
     ];
     const login = { server, provider, choices, signedIn: Date.now(), roles: Object.fromEntries(all) };
-    await saveLogin({ version: 1, ...login, tokens, sessions });
+    await saveLogin({ version: LOGIN_VERSION, ...login, tokens, sessions });
   });
 
   print(`You are signed in to ${origin} as ${person.name}, in account ${account}.`);

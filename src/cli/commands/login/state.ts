@@ -4,8 +4,8 @@
  */
 import { hash } from 'node:crypto';
 import { glob, readFile } from 'node:fs/promises';
-import { areWellFormed } from '../../../base/aws/credentials.ts';
 import type { Session } from '../../../base/aws/profiles/session.ts';
+import { developmentDataMessage } from '../../../base/development-data.ts';
 import { lockFile } from '../../../base/files/exclusive-file.ts';
 import { retry } from '../../../base/scheduling/retry.ts';
 import type { StsServer } from '../../client/sts-client.ts';
@@ -49,9 +49,12 @@ export interface Tokens {
   readonly scope: string;
 }
 
+/** The version of the file's format. Lower numbers are those of development versions. */
+export const LOGIN_VERSION = 2;
+
 /** The saved single sign-on state for one server. */
 export interface Login {
-  readonly version: 1;
+  readonly version: typeof LOGIN_VERSION;
   readonly server: Server;
   readonly provider: Provider;
   readonly choices: Choices;
@@ -78,13 +81,12 @@ async function readFileOf(path: string): Promise<Login | undefined> {
     // Drop the error's cause, which is the parser's error and quotes the tokens.
     throw error instanceof Failure ? new Failure(error.message) : error;
   });
-  if (login === undefined) return undefined;
-  if (login?.version === 1) {
-    // Drop malformed sessions, because version 0.5.0 saved sessions without checking them.
-    const sessions = Object.entries(login.sessions).filter(([, each]) => areWellFormed(each.credentials));
-    return { ...login, sessions: Object.fromEntries(sessions) };
-  }
-  throw new Failure(`${path} is from another release: delete it, and run lockholm login again.`);
+  if (login === undefined || login?.version === LOGIN_VERSION) return login;
+  const reason =
+    login?.version < LOGIN_VERSION ? developmentDataMessage(path) : `${path} is from another release`;
+  throw new Failure(
+    `${reason}. To sign in afresh, delete that file, and run lockholm login with the server’s URL.`,
+  );
 }
 
 /** Returns the logins of all servers, the latest first. */

@@ -141,7 +141,7 @@ export class Applier {
   }
 
   async #record({ item, source }: Step, state: ItemRecord['state'], here: string): Promise<boolean> {
-    const record = { state, source, wanted: digestOf(item.value), here, isMirror: true };
+    const record = { state, source, wanted: digestOf(item.value), here };
     const isStored = await this.#plan.records.put(item.name, record);
     if (!isStored) this.#options.note('changed-meanwhile', item.name);
     return isStored;

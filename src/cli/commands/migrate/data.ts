@@ -44,6 +44,9 @@ const skipDecisionOf = ({ arn }: Item): Decision =>
     false,
   );
 
+/** Returns how many copies a run may delete without a decision. */
+const routineDeletions = ({ copies }: Survey): number => Math.floor(copies / 2);
+
 /**
  * Returns the decision whether to mirror a large deletion. Its id depends on the number of deletions, so an
  * answer does not cover a later, larger loss.
@@ -52,7 +55,7 @@ const deletionDecisionOf = ({ arn }: Item, { copies, toDelete }: Survey): Decisi
   newDecision(
     `${arn}#deletions`,
     `The source no longer lists ${toDelete} of the versions and delete markers that were copied. That is most of the ` +
-      'bucket, or Lockholm 0.5.0 began its copy. If you accept, they are permanently deleted here.',
+      'bucket. If you accept, they are permanently deleted here.',
     { toDelete, isAll: toDelete === copies },
     false,
   );
@@ -145,8 +148,7 @@ export class DataMover {
       addTotals(totals, survey.toCopy);
       if (survey.canSkip) this.decisions.push(skipDecisionOf(bucket));
       if (survey.toDelete > 0) this.toDelete.set(bucket.arn, survey.toDelete);
-      if (survey.toDelete > this.#routineDeletions(bucket, survey))
-        this.decisions.push(deletionDecisionOf(bucket, survey));
+      if (survey.toDelete > routineDeletions(survey)) this.decisions.push(deletionDecisionOf(bucket, survey));
     }
     return totals;
   }
@@ -157,21 +159,13 @@ export class DataMover {
   }
 
   /**
-   * Returns how many copies a run may delete without a decision: half of them, or none if version 0.5.0 began
-   * to copy the bucket.
-   */
-  #routineDeletions({ arn }: Item, { copies }: Survey): number {
-    return this.#plan.records.get(arn)?.isMirror === false ? 0 : Math.floor(copies / 2);
-  }
-
-  /**
    * Returns how many copies this run may delete. The limit also applies to deletions that the source makes
    * after the survey.
    */
   #maxDeletions(bucket: Item): number {
     const survey = this.#surveys.get(bucket);
     if (survey === undefined) return 0;
-    const routine = this.#routineDeletions(bucket, survey);
+    const routine = routineDeletions(survey);
     if (survey.toDelete <= routine) return routine;
     return this.#accepted.has(deletionDecisionOf(bucket, survey).id) ? survey.toDelete : 0;
   }

@@ -14,11 +14,6 @@ import type { Identity } from './sides.ts';
 /** The name of the cutover record that covers users, groups, roles, policies and providers. */
 export const IDENTITIES_CUTOVER = 'identities';
 
-/**
- * The record that version 0.5.0 wrote at the end of a run. If it exists, the copied identities may be in use.
- */
-const FIRST_RUN_ENDED = 'first run';
-
 /** Returns the name of the record that identifies the user or role that began a resource's cutover. */
 export const openerOf = (arn: string): string => `${arn}#opener`;
 
@@ -33,8 +28,7 @@ export interface Phases {
 
 /**
  * Returns the phases of the selected resources. A cutover sets a resource's policy last, which replaces a
- * restrictive *interim policy*. So the policy shows whether an interrupted cutover, or a run of version
- * 0.5.0, has opened the resource.
+ * restrictive *interim policy*. So the policy shows whether an interrupted cutover has opened the resource.
  */
 export function findPhases(
   selected: readonly Item[],
@@ -48,23 +42,19 @@ export function findPhases(
   for (const { kind, arn, listing = '' } of selected) {
     const record = kinds[kind].isContainer ? records.get(arn) : undefined;
     if (record === undefined || record.state === 'begun' || cutOver.has(arn)) continue;
-    const isOpening = records.cutovers.get(arn) === 'opening';
-    if (!isOpening && record.isMirror) continue;
+    if (records.cutovers.get(arn) !== 'opening') continue;
     const policy = `${arn}#policy`;
     if (record.state === 'kept') cutOver.add(arn);
     else if ([arn, policy, listing].some((name) => here.unread.has(name))) {
       // The policy cannot be read, perhaps because the resource's real policy denies that. The interim policy
       // allows the user who began the cutover, so a denial for that user shows that the real policy is set.
-      const isOpener = isOpening && records.getText(openerOf(arn)) === migratorIdOf(migrator);
+      const isOpener = records.getText(openerOf(arn)) === migratorIdOf(migrator);
       const isDenied = isOpener && (here.denied.has(arn) || here.denied.has(policy));
       const state = records.get(policy)?.state;
       if (state === 'done' || (state === 'begun' && isDenied)) cutOver.add(arn);
     } else if (!hasInterimPolicy(here.items.get(policy))) cutOver.add(arn);
-    else if (isOpening) unopened.add(arn);
+    else unopened.add(arn);
   }
   const mayBeOpen = [...records.cutovers].some(([arn, state]) => state === 'opening' && !unopened.has(arn));
-  const hasOldRun =
-    records.has(FIRST_RUN_ENDED) ||
-    records.namesAfter('').some((name) => name.endsWith('#policy') && records.get(name)?.isMirror === false);
-  return { cutOver, unopened, hasCutOver: cutOver.size > 0 || mayBeOpen || hasOldRun };
+  return { cutOver, unopened, hasCutOver: cutOver.size > 0 || mayBeOpen };
 }

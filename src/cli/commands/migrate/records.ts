@@ -7,6 +7,7 @@
  */
 
 import { CUTOVER_PREFIX, type CutoverState } from '../../../base/aws/migration.ts';
+import { developmentDataMessage } from '../../../base/development-data.ts';
 import { isObject } from '../../../base/text/json.ts';
 import { parseJson } from '../../../custody/aws/collect/fields.ts';
 import { ApiFailure } from '../../client/api-client.ts';
@@ -30,8 +31,23 @@ export interface ItemRecord {
   readonly wanted: string;
   /** The value at the destination: before the write if the state is `begun`, and otherwise after it. */
   readonly here: string;
-  /** False in records from version 0.5.0, which had no cutover. */
-  readonly isMirror: boolean;
+}
+
+/** The version of an item record's format, which is stored with each such record. */
+const RECORD_VERSION = 1;
+
+/**
+ * Throws Failure if a value is an item record in another format. A run that misread it could take a bucket
+ * that is in use for a mirror, and delete its objects.
+ */
+function requireKnownVersion(name: string, value: string): void {
+  const record = parseJson(value);
+  if (!isObject(record) || record.version === RECORD_VERSION) return;
+  throw new Failure(
+    record.version === undefined
+      ? `${developmentDataMessage(`The migration record of ${name}`)}.`
+      : `The migration record of ${name} is from a newer version of Lockholm. Upgrade this command.`,
+  );
 }
 
 /** The migration records of one source account. They are loaded once, and written with compare-and-swap. */
@@ -58,6 +74,7 @@ export class Records {
     this.#prefix = `${account} `;
   }
 
+  /** Rejects with Failure if another version of Lockholm wrote one of the account's item records. */
   static async load(lockholm: CallLockholm, source: string, account = 'store'): Promise<Records> {
     const records = new Records(lockholm, source, account);
     let After: string | undefined;
@@ -71,6 +88,7 @@ export class Records {
       }
       After = page.Next;
     } while (After !== undefined);
+    for (const [name, value] of records.#values) requireKnownVersion(name, value);
     return records;
   }
 
@@ -102,16 +120,10 @@ export class Records {
     const text = this.#values.get(name);
     if (text === undefined) return undefined;
     const record = parseJson(text);
-    const { state, source, wanted: desired, here, isMirror } = isObject(record) ? record : {};
+    const { state, source, wanted: desired, here } = isObject(record) ? record : {};
     if (state !== 'begun' && state !== 'done' && state !== 'kept')
-      throw new Failure(`The record of ${name} is from another version of Lockholm. Upgrade this command.`);
-    return {
-      state,
-      source: String(source),
-      wanted: String(desired),
-      here: String(here),
-      isMirror: isMirror === true,
-    };
+      throw new Failure(`The migration record of ${name} is not valid.`);
+    return { state, source: String(source), wanted: String(desired), here: String(here) };
   }
 
   /** Returns the text of a record that was stored as a string. */
@@ -136,7 +148,8 @@ export class Records {
    * begun a cutover.
    */
   put(name: string, record: ItemRecord | string | true): Promise<boolean> {
-    return this.#put(this.#values, this.#prefix, name, JSON.stringify(record));
+    const value = typeof record === 'object' ? { version: RECORD_VERSION, ...record } : record;
+    return this.#put(this.#values, this.#prefix, name, JSON.stringify(value));
   }
 
   /**

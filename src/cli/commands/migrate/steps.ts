@@ -187,9 +187,8 @@ function isInUse(item: Item, { here, records, phases }: Comparison, resource: St
   const record = records.get(item.name);
   const present = here.items.get(item.name);
   if (record?.state === 'begun') return false;
-  // Treat items that version 0.5.0 copied as in use, so that they are never removed automatically.
-  if (record?.isMirror === false && item.value === undefined && item.listing !== undefined) return true;
-  // A copied key that this run has not read also counts as open, because version 0.5.0 may have opened it.
+  // A copied key that this run has not read also counts as open, because an interrupted cutover may have
+  // opened it.
   const isOpenKey = (arn = '') => phases.cutOver.has(arn) || (records.has(arn) && !here.keys.has(arn));
   // A new replica of an open key counts as in use. It shares its primary key's material, so it can decrypt
   // what was encrypted since the cutover.

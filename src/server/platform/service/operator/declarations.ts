@@ -29,8 +29,7 @@ export const guardedRevealed = {
 export const openlyWritten = {
   nothing: 'only its own audit log entry',
   server: "the server's own state and files, in places that the caller does not choose",
-  'lone-snapshot':
-    'an on-demand backup (formerly called a lone snapshot), in a new subfolder of the folder that `on-demand-backups` names',
+  'lone-snapshot': 'an on-demand backup, in a new subfolder of the folder that `on-demand-backups` names',
   account:
     "one account's limits or records; the operation neither gives access to the account's data nor destroys data",
   sessions: 'the sessions of all accounts; the operation can end sessions, but cannot create them',
