@@ -1,6 +1,6 @@
 /** The swap limit and the listening address that `lockholm init` chooses. */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -8,7 +8,6 @@ import { after, test } from 'node:test';
 import { filesBeside } from '../../src/cli/installation/layout.ts';
 import { completeAnswers, readAnswers } from '../../src/cli/setup/answers.ts';
 import { planServer } from '../../src/cli/setup/plan.ts';
-import { requireSameAnswers } from '../../src/cli/setup/preflight.ts';
 import { checkUnitText } from '../../src/cli/setup/routine-checks.ts';
 import { unitText } from '../../src/cli/setup/service.ts';
 

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
+import { lockholm } from '../../support/command-line.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { startFaultyProxy } from '../../support/faulty-proxy.ts';
 import { describeBucket, CHANGED_KEYS as KEYS, lockholmOf, objectChanges } from '../../support/migration.ts';

@@ -150,7 +150,7 @@ export async function declare(
   // yet.
   const isForNewServer = config !== undefined && !options.profile && !options.endpointUrl;
   if (!isForNewServer && (await actsAsTenant({ ...options, data })))
-    return declareAsTenant({ ...options, data }, on);
+    return declareAsTenant({ ...options, data, machine: options.machine }, on);
   if (env.LOCKHOLM_FACTS !== undefined)
     throw new Failure(
       'LOCKHOLM_FACTS is set, and overrides the configuration file: unset it first.',
