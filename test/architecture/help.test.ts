@@ -148,18 +148,6 @@ test('every summary and description begins with a capital letter', () => {
   );
 });
 
-test('no command is hidden, and only key wrapping mechanisms have a second name', () => {
-  const all = (parent: Command): readonly Command[] =>
-    parent.commands.flatMap((each) => [each, ...all(each)]);
-  const listed = new Set(commands.values());
-  const hidden = all(program).filter((each) => !listed.has(each));
-  assert.deepEqual(
-    hidden.map((each) => each.name()),
-    [],
-  );
-  assert.deepEqual(new Set(all(program).flatMap((each) => each.aliases())), new Set(['aes-kw', 'aes-kwp']));
-});
-
 test('the help of init groups its options by task', () => {
   const headings = commands
     .get('init')
@@ -180,4 +168,16 @@ test('what concerns only providers is the last list of a help', () => {
       FOR_PROVIDERS,
       name,
     );
+});
+
+test('no command is hidden, and only key wrapping mechanisms have a second name', () => {
+  const all = (parent: Command): readonly Command[] =>
+    parent.commands.flatMap((each) => [each, ...all(each)]);
+  const listed = new Set(commands.values());
+  const hidden = all(program).filter((each) => !listed.has(each));
+  assert.deepEqual(
+    hidden.map((each) => each.name()),
+    [],
+  );
+  assert.deepEqual(new Set(all(program).flatMap((each) => each.aliases())), new Set(['aes-kw', 'aes-kwp']));
 });

@@ -206,7 +206,7 @@ async function settingsFileOf(data: string): Promise<string> {
   if (running === undefined) return resolve(DEFAULT_FILE);
   if (running.SettingsFile === undefined)
     throw new Failure(
-      'The server does not report its configuration file. Name that file with --config.',
+      'The server runs an earlier release. Name its configuration file with --config.',
       EXIT_USAGE,
     );
   if (basename(running.SettingsFile) === DEFAULT_FILE || isSettingsFile(running.SettingsFile))
