@@ -3,6 +3,7 @@
  * commit. The exception is the message that refuses their data.
  */
 import assert from 'node:assert/strict';
+import { basename } from 'node:path';
 import { test } from 'node:test';
 import { projectFiles, read } from './source.ts';
 
@@ -24,8 +25,11 @@ const findMentions = (text: string): readonly string[] =>
 const isGuide = (path: string): boolean =>
   path.endsWith('.md') && !/^(?:docs\/internals|test|bench|tools)\//.test(path);
 
+/** The files that list the versions of dependencies are left out. */
 const isShippedSource = (path: string): boolean =>
-  /^(?:src|console\/src|lib|packaging|examples)\//.test(path) && path !== 'src/base/development-data.ts';
+  /^(?:src|console\/src|lib|packaging|examples)\//.test(path) &&
+  !['package.json', 'package-lock.json'].includes(basename(path)) &&
+  path !== 'src/base/development-data.ts';
 
 test('a version or a commit is found, and other numbers are not', () => {
   for (const text of [
