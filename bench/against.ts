@@ -53,9 +53,7 @@ export async function buildCommit(commit: string): Promise<string> {
   mkdirSync(dirname(node), { recursive: true });
   rmSync(node, { force: true });
   symlinkSync(process.execPath, node);
-  const script = join(folder, 'tools/release/build.ts');
-  if (!existsSync(script)) throw new UsageError(`${commit} has no bundle to compare with.`);
-  await runToEnd(process.execPath, [script]);
+  await runToEnd(process.execPath, [join(folder, 'tools/release/build.ts')]);
   return folder;
 }
 

@@ -27,7 +27,7 @@ export const scatteredName = (index: number): string =>
 
 /**
  * Adds a copy of the small object `source` for each id, all or none. The ledger and the tallies do not count
- * them until the next recount. The database keeps its schema, so it may be that of the previous release.
+ * them until the next recount.
  */
 export async function addCopies(data: string, source: string, ids: Iterator<string>): Promise<void> {
   await using closing = new AsyncDisposableStack();

@@ -1,10 +1,10 @@
 /**
- * Measures the pause of the upgrade from the previous release, on one server with a backup, while a client
- * keeps uploading. It runs on Linux, and fails if an acknowledged upload is lost. Usage:
- * npm run bench -- upgrade [--objects N]
+ * Measures the pause of an upgrade, on one server with a backup, while a client keeps uploading. It upgrades
+ * from the working tree to the next version that the tests define (test/support/next-version.ts). It runs on
+ * Linux, and fails if an acknowledged upload is lost. Usage: npm run bench -- upgrade [--objects N]
  *
- * The previous release stores one object under SSE-KMS, and the others are copies (copied-objects.ts).
- * That release then serves them, so its stop is part of the pause.
+ * The working tree stores one object under SSE-KMS, and the others are copies (copied-objects.ts). It then
+ * serves them, so its stop is part of the pause.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempDisposableSync, statSync } from 'node:fs';
@@ -13,9 +13,10 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { databasePath } from '../src/base/files/data-files.ts';
-import { earlierPackage } from '../test/support/earlier-release.ts';
+import { lockholmMain } from '../test/support/environment.ts';
+import { writeNextProgram } from '../test/support/next-version.ts';
 import { startProcess } from '../test/support/server.ts';
-import { credentialsIn, programIn } from './contenders/lockholm.ts';
+import { credentialsIn } from './contenders/lockholm.ts';
 import { addCopies, scatteredName } from './copied-objects.ts';
 import { runToEnd } from './harness/child.ts';
 import { cpuSeconds } from './harness/cpu.ts';
@@ -33,14 +34,13 @@ mkdirSync(benchPath('.cache'), { recursive: true });
 using folder = mkdtempDisposableSync(benchPath('.cache', 'upgrade-'));
 const data = join(folder.path, 'data');
 const repository = join(folder.path, 'repository');
-await runToEnd('tar', ['-xzf', await earlierPackage(), '--strip-components=1', '-C', folder.path]);
-const earlier = { program: programIn(folder.path) };
-await runToEnd(process.execPath, [earlier.program, 'backup', 'init', repository]);
+const next = { program: writeNextProgram(join(folder.path, 'next')) };
+await runToEnd(process.execPath, [lockholmMain, 'backup', 'init', repository]);
 
 const port = await freePort();
 const start = (release = {}) =>
   startProcess({ ...release, data, listen: `127.0.0.1:${port}`, args: ['--backup', repository] });
-let server = await start(earlier);
+let server = await start();
 await using _running = { [Symbol.asyncDispose]: async () => void (await server.stop()) };
 const target = { port, credentials: credentialsIn(data) };
 
@@ -115,17 +115,17 @@ await put(scatteredName(0));
 await server.stop();
 await addCopies(data, `${BUCKET}/${scatteredName(0)}`, idsOfCopies());
 console.log(`${objects} objects, in a database of ${databaseSize()}`);
-server = await measure('for comparison, a start of the previous release', () => start(earlier));
-// A listing of folders verifies a row of each, so that version accepts the copies.
+server = await measure('for comparison, a start of this version', start);
+// A listing of folders verifies a row of each, so the server accepts the copies.
 assert.match(await s3('GET', '?delimiter=/&prefix=exports/'), /customer-1\//);
-// The ledger does not count the copies yet, which this version would report as damage.
-await runToEnd(process.execPath, [earlier.program, 'admin', 'storage', 'usage', '--recount', '--data', data]);
+// The ledger does not count the copies yet, which the server would report as damage.
+await runToEnd(process.execPath, [lockholmMain, 'admin', 'storage', 'usage', '--recount', '--data', data]);
 // Background work, such as the backup, would delay the stop.
 await untilIdle();
 
 const { names, longestMs } = await underWriter(async () => {
-  await measure('stop of the previous release', () => server.stop());
-  server = await measure('first start of this version', start);
+  await measure('stop of this version', () => server.stop());
+  server = await measure('first start of the next version', () => start(next));
   await measure('from then until a new key is accepted', () =>
     untilItWorks(() => call(target, 'CreateKey', {})),
   );

@@ -1,12 +1,16 @@
 /** A server as `lockholm init` deploys it, with TLS and a bucket that uses SSE-KMS, and its stock clients. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { request } from 'node:http';
+import { json } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
-import { callOperator } from '../../src/cli/client/operator-client.ts';
+import { findOperatorSocket } from '../../src/server/operator/socket.ts';
 import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
 import type { BucketSettings } from '../../src/server/platform/bucket/settings.ts';
+import type { OperatorOutput } from '../../src/server/platform/service/operator/api.ts';
 import { bucketFlags } from '../../test/support/buckets.ts';
 import { freeAddress } from '../../test/support/free-address.ts';
 import { createBackoff } from '../../test/support/polling.ts';
@@ -33,6 +37,15 @@ export interface Deployment {
   backupPeakMib(): number | undefined;
 }
 
+/** Calls `GetStatus` without the command line's client, which refuses the data folder of commit 7c4caaadc. */
+async function getStatus(data: string): Promise<OperatorOutput<'GetStatus'>> {
+  const socketPath = await findOperatorSocket(data);
+  const call = request({ socketPath, method: 'POST', path: '/GetStatus', agent: false }).end('{}');
+  const [response] = await once(call, 'response');
+  assert.equal(response.statusCode, 200);
+  return (await json(response)) as OperatorOutput<'GetStatus'>;
+}
+
 /** Starts the server whose main file is `program`, and registers its cleanup with `closing`. */
 export async function deploy(
   closing: AsyncDisposableStack,
@@ -46,7 +59,7 @@ export async function deploy(
   const hasBackup = backup !== 'none';
   const server = await startProductionServer(flags.join(' '), { program, hasBackup });
   closing.defer(server.stop);
-  const backupStatus = async () => (await callOperator(server.data, 'GetStatus', {})).Backup;
+  const backupStatus = async () => (await getStatus(server.data)).Backup;
   assert.equal((await backupStatus()).Repository !== undefined, hasBackup);
 
   const settings = sdkSettings(endpoint, server.ca, server.credentials);

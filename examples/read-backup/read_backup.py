@@ -141,7 +141,7 @@ def read_chain(folder):
         name = f"snapshots/{number:012}-{point.summary['id']}"
         if (folder / name).exists():
             snapshot = Archive(folder, name)
-            if snapshot.summary.get("isVerified", not point.summary.get("isDatabaseCorrupt")):
+            if snapshot.summary["isVerified"]:
                 return snapshot, point, later[::-1]
         require(point.summary["hasChanges"], f"{name} is missing, or is from a corrupt database")
         later.append(point)

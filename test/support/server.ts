@@ -122,8 +122,7 @@ export async function startProcess(
       env: {
         ...programEnvironment,
         ...WITHOUT_CONSOLE,
-        // An earlier release refuses this setting.
-        ...(options.program === undefined && onDemandBackups),
+        ...onDemandBackups,
         ...options.env,
       },
     },

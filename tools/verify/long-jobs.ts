@@ -17,7 +17,7 @@ const LONG_FILES = [
   'test/system/docs/new-service.system.test.ts',
   'test/system/events/events.system.test.ts',
   'test/system/examples/terraform.system.test.ts',
-  'test/system/fixtures/0.6.0.system.test.ts',
+  'test/system/fixtures/current.system.test.ts',
   'test/tools/cluster/command.system.test.ts',
   'test/verify/verify-log.system.test.ts',
 ];

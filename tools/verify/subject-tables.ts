@@ -111,15 +111,14 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/system/chaos/bulk-work': [service('s3')],
   'test/system/chaos/full-backup': ['src/server/backup/'],
   'test/system/chaos/start-refusals': ['src/keys/seal/', 'src/server/recovery/', 'src/server/rotation/'],
-  'test/system/fixtures/': ['test/vectors/', 'src/server/backup/repository/', 'src/server/backup/restore/'],
-  // The tests of each release's fixtures. This code reads stored rows and exported evidence.
-  'test/system/fixtures/0.': [
+  // This code reads stored rows and exported evidence.
+  'test/system/fixtures/': [
+    'test/vectors/',
     ...['cloudhsm', 'ebs', 'ec2', 'iam', 'kms', 's3', 'xks'].map(service),
     'src/server/log-tree/',
     'src/server/rotation/',
     'src/verify/',
   ],
-  'test/system/fixtures/inherited': ['src/verify/'],
   'test/system/retrieve/': [
     'src/cli/commands/backup',
     'src/server/backup/',

@@ -6,6 +6,7 @@
 import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { Command, CommanderError, type CommandUnknownOpts } from 'commander';
+import { refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
 import { findInstalledFile } from '../installation/layout.ts';
 import { findSettingsFile, isInstalledFolder } from '../installation/settings-file.ts';
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from '../terminal/failure.ts';
@@ -57,7 +58,7 @@ export function recordDataFolder(data: string, flags: Flags): void {
 
 /**
  * Resolves `--data` of every command to an absolute path, as the server does: from the flag, the environment
- * or the configuration file.
+ * or the configuration file. Refuses a folder that a development version wrote.
  */
 export function resolveDataFolders(program: Command, find: FindData): void {
   program.hook('preAction', (_, command) => {
@@ -75,6 +76,9 @@ export function resolveDataFolders(program: Command, find: FindData): void {
         `${data} belongs to another user, in a folder that everyone can write. If you trust it, name it with --data.`,
         EXIT_USAGE,
       );
+    // `serve` refuses with advice of its own. A folder that nobody has named is refused only where it is used,
+    // because a client command may be meant for another server.
+    if (command.name() !== 'serve' && !isUnnamedFolder(data)) refuseDevelopmentFolder(data);
     command.setOptionValueWithSource('data', data, 'cli');
   });
 }

@@ -5,6 +5,7 @@
  * The *seal* is the file that protects the root key. The *recovery folder* is kept offline, and gets a copy
  * of the seal and of everything else that a restore needs.
  */
+
 import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -14,6 +15,7 @@ import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parse } from 'yaml';
 import { messageOf } from '../../base/errors.ts';
+import { refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
 import { existingPart, isInMemory, isWithin } from '../../base/files/disks.ts';
 import { listenOptions } from '../../base/net/dual-stack.ts';
 import { useKeyHost } from '../../server/key-host/commands.ts';
@@ -32,6 +34,7 @@ import { LAUNCHER, type Layout } from '../installation/layout.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
+import { refuseDevelopmentData } from './development-data.ts';
 import { findChosenOnDemandBackupFolder } from './on-demand-backups.ts';
 import type { MachinePlan, Plan, Site } from './plan.ts';
 import { SETTINGS_COPY } from './recovery-folder.ts';
@@ -79,6 +82,7 @@ export function requireSameAnswers({ layout, settings, rules }: MachinePlan): vo
 export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   const { layout, settings } = plan;
   const isNew = !existsSync(layout.settings);
+  await refuseDevelopmentData(settings);
   checkFolderLayout(plan);
   if (isNew) requireUnused(plan);
   checkSite(plan);
@@ -154,6 +158,7 @@ function checkPlaceOfCopy(settings: Settings, recovery: string): void {
 export function requireUnused({ layout, settings, recovery }: MachinePlan, isAdopted = false): void {
   const { data, backup, keyHost, keyHostKey } = settings;
   const { unit, rules, request, prometheus } = layout;
+  refuseDevelopmentFolder(data);
   const file = [unit, rules, request, prometheus, ...(isAdopted ? [] : [settings.seal])].find(existsSync);
   if (file !== undefined)
     throw refusal(`${file} exists, and is never overwritten. To check a server: lockholm doctor`);
@@ -190,6 +195,7 @@ const UNPRIVILEGED_USER = { uid: 65_534, gid: 65_534 };
 /** Throws Failure unless the service could use its program, port, files and folders. */
 export function checkSite(site: Site): void {
   const { layout, settings } = site;
+  refuseDevelopmentFolder(settings.data);
   const folders = writtenFolders(settings);
   const files = namedFiles(settings);
   for (const folder of [layout.folder, ...folders]) requireWritable(folder);

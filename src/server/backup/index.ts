@@ -5,7 +5,7 @@
 
 import type { Subsystem } from '../platform/service/subsystem.ts';
 import { backedUpPoolTable } from '../services/ec2/index.ts';
-import { progressTable, segmentTable, unsavedKeyTable } from './nodes/records.ts';
+import { progressTable, unsavedKeyTable } from './nodes/records.ts';
 import { createBackup } from './operations/create-backup.ts';
 import { deleteBackup } from './operations/delete-backup.ts';
 import { describeBackup } from './operations/describe-backup.ts';
@@ -45,7 +45,7 @@ declare module '../platform/service/operator/api.ts' {
 }
 
 export const backupSubsystem: Subsystem<WatchedBackup> = {
-  tables: [backupTable, captureTable, backedUpPoolTable, progressTable, unsavedKeyTable, segmentTable],
+  tables: [backupTable, captureTable, backedUpPoolTable, progressTable, unsavedKeyTable],
   problems: backupProblems,
   jobs: () => ({}),
   operatorOperations,

@@ -120,7 +120,7 @@ interface Deletion {
 /** Backups, by id. */
 export const backupTable = defineTable<BackupRecord>({
   name: 'backup',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

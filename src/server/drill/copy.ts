@@ -5,10 +5,11 @@
 
 import { statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { openDataFolder } from '../../base/files/data-folder.ts';
+import { openDataFolder, refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
 import { findOtherOwner } from '../../base/files/folder-owner.ts';
 import { MIB } from '../../base/lru-cache.ts';
 import { withCommandProxies } from '../../base/net/proxy.ts';
+import { refuseDevelopmentBackup } from '../backup/development-backup.ts';
 import { bucketRepository } from '../backup/repository/bucket.ts';
 import { RepositoryCipher } from '../backup/repository/cipher.ts';
 import { type RestoreOptions, type RestoreResult, restoreBackup } from '../backup/restore/restore.ts';
@@ -57,6 +58,8 @@ export async function prepareCopy(
     throw new Error(
       'No backup repository is set. Name the server’s settings with --config, or give --backup.',
     );
+  refuseDevelopmentFolder(settings.data);
+  await refuseDevelopmentBackup(backupBucket(withCommandProxies(settings)) ?? repository);
   // The copy shares the server's record of a refused PIN, or repeated drills would lock the PKCS#11 token
   // that unseals the server. Root keeps its own record, because it must not write into another user's folder.
   const isOwner = statSync(settings.data, { throwIfNoEntry: false })?.uid === process.getuid?.();

@@ -5,10 +5,12 @@
  * The database, key hosts, HSM hosts and volume hosts are not tested. A running server stays connected to
  * those, and reports their state in its status.
  */
+
 import { messageOf } from '../../base/errors.ts';
 import { isUntrusted } from '../../base/net/connection-error.ts';
 import { createFetch } from '../../base/net/fetch.ts';
 import { printable } from '../../base/text/printable.ts';
+import { refuseDevelopmentBucket } from '../backup/repository/identity.ts';
 import { submissionUrl, witnessFetch } from '../log-tree/tree/witnesses.ts';
 import { BucketClient } from '../platform/bucket/client.ts';
 import type { BucketSettings } from '../platform/bucket/settings.ts';
@@ -20,7 +22,7 @@ import {
   keysUrlIn,
   withoutSlash,
 } from '../platform/service/issuer-route.ts';
-import { contentBucketOf } from '../services/s3/index.ts';
+import { contentBucketOf, refuseOtherFormat } from '../services/s3/index.ts';
 import { backupBucket } from '../settings/backup.ts';
 import type { Settings } from '../settings/settings.ts';
 
@@ -61,7 +63,7 @@ function testsFor(settings: Settings): readonly Test[] {
     (url: string): Test => [setting, url, () => testIssuer(settings, url)];
   return [
     ...Object.entries(buckets).flatMap(([setting, bucket]): Test[] =>
-      bucket === undefined ? [] : [[setting, bucket.url, () => testBucket(bucket)]],
+      bucket === undefined ? [] : [[setting, bucket.url, () => testBucket(bucket, setting)]],
     ),
     ...(signIn === null ? [] : [signIn]).map(issuerTest('sign-in')),
     ...webIdentityIssuers
@@ -71,12 +73,16 @@ function testsFor(settings: Settings): readonly Test[] {
   ];
 }
 
-/** Tests a bucket with a listing, which exercises the route, the CA, the credentials and the bucket. */
-async function testBucket(bucket: BucketSettings): Promise<void> {
+/**
+ * Tests a bucket with a listing, which exercises the route, the CA, the credentials and the bucket. It also
+ * fails if a development version wrote the prefix.
+ */
+async function testBucket(bucket: BucketSettings, setting: string): Promise<void> {
   const client = new BucketClient(bucket, { attempts: 2, stallMs: 4000 });
   using _ = setTimeout(() => client.close(), TIMEOUT_MS);
   try {
     await client.list('probe/').next();
+    await (setting === 'backup' ? refuseDevelopmentBucket : refuseOtherFormat)(client);
   } finally {
     client.close();
   }

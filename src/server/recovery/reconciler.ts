@@ -309,7 +309,7 @@ export class Reconciler {
       // Apply recovery points automatically only if this node saw their writers running. A copy of the
       // database has the seal too, and its deletions must never reach the original.
       const { wasServing, nodes } = this.#own;
-      if (wasServing && missed.points.every(({ summary }) => nodes.includes(summary.writer ?? '')))
+      if (wasServing && missed.points.every(({ summary }) => nodes.includes(summary.writer)))
         return await applyPoints(parts, missed).then(
           (end) => ({ end }),
           async (error: unknown) => {

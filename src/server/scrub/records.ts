@@ -18,7 +18,7 @@ import type { Suspect } from './contract.ts';
  * The table is not backed up: its rows describe this copy of the data, so a restored server starts without
  * them.
  */
-export const scrubTable = defineTable<object>({ ...untypedTable('scrub'), sinceSchema: 15, backup: 'never' });
+export const scrubTable = defineTable<object>({ ...untypedTable('scrub'), sinceSchema: 16, backup: 'never' });
 
 /** An operator's request to run all checks now. */
 export interface ScrubRequest {

@@ -9,7 +9,7 @@ import { defineTable } from '../platform/database/table.ts';
  */
 export const sharedSettingsTable = defineTable<JsonObject>({
   name: 'shared-settings',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'never',
   // Authorization depends on this row.

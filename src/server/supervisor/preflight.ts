@@ -9,10 +9,17 @@ import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { databasePath, journalPath, nodePath } from '../../base/files/data-files.ts';
-import { checkFolderAccess, DataFolderError, hasMarkerFile } from '../../base/files/data-folder.ts';
+import {
+  checkFolderAccess,
+  DataFolderError,
+  hasMarkerFile,
+  refuseDevelopmentFolder,
+} from '../../base/files/data-folder.ts';
 import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
+import { quoteForShell } from '../../base/text/printable.ts';
 import { KEY_HOST, readPresharedKey } from '../../keys/hosts/preshared-key.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
+import { findHsmHome } from '../../keys/hsm-host/home.ts';
 import { requireSealFolder } from '../../keys/seal/create.ts';
 import { loadSeal } from '../../keys/seal/file/file.ts';
 import { requireUnusedSeal } from '../../keys/seal/owner.ts';
@@ -21,7 +28,7 @@ import { isReplacing } from '../backup/replace-data.ts';
 import { folderReader } from '../backup/repository/folder-reader.ts';
 import { readIdentity } from '../backup/repository/identity.ts';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
-import { refuseOldFolder } from '../platform/database/old-folder.ts';
+import { refuseDevelopmentServer } from '../platform/database/development-folder.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import type { Settings } from '../settings/settings.ts';
 import { explainListenError, listenOn } from '../startup/endpoint.ts';
@@ -35,10 +42,10 @@ import { checkInit } from './init-check.ts';
 export async function checkEveryStart(
   settings: Settings,
 ): Promise<{ readonly initFiles: readonly string[] }> {
+  refuseDevelopmentData(settings);
   findTemporaryFolder();
   const initFiles = settings.init === null ? [] : await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);
-  await refuseOldFolder(settings.data);
   if (isNewServer(settings)) {
     // Check the permissions of a folder that cannot be entered, as after a restore by root. Such a folder
     // only seems to be empty.
@@ -50,6 +57,29 @@ export async function checkEveryStart(
   for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
   if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
   return { initFiles };
+}
+
+/**
+ * Throws if a development version wrote the data folder or the folder of the HSMs' files. If the data folder
+ * also has the seal, as that of a trial server does, the message says how to start afresh.
+ */
+function refuseDevelopmentData(settings: Settings): void {
+  const { data, seal, store, hsmFiles } = settings;
+  try {
+    refuseDevelopmentServer(data);
+  } catch (cause) {
+    if (store !== null || dirname(seal) !== data) throw cause;
+    let kept = `${data}-development`;
+    for (let number = 2; existsSync(kept); number++) kept = `${data}-development-${number}`;
+    throw new Error(
+      `${messageOf(cause)}.\nTo start afresh, name a new folder with --data, or move this one away and repeat the command:\n` +
+        `  mv ${quoteForShell(data)} ${quoteForShell(kept)}`,
+      { cause },
+    );
+  }
+  // A start moves the HSMs' files from their present folder to the configured one.
+  for (const folder of [findHsmHome(settings), hsmFiles])
+    if (folder !== null) refuseDevelopmentFolder(folder);
 }
 
 async function checkKeyHostFiles({ seal, keyHostKey }: Settings): Promise<void> {

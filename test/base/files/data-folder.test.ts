@@ -46,7 +46,7 @@ describe('a data folder', () => {
     assert.deepEqual(await openDataFolder(path), { path, created: true });
     assert.equal(statSync(path).mode & 0o777, 0o700);
     assert.equal(statSync(mark()).mode & 0o777, 0o600);
-    assert.equal(readFileSync(mark(), 'utf8'), 'lockholm data format 1\n');
+    assert.equal(readFileSync(mark(), 'utf8'), 'lockholm data format 2\n');
     assert.deepEqual(await openDataFolder(path), { path, created: false });
   });
 
@@ -140,9 +140,9 @@ describe('a data folder', () => {
 
   it('is refused when a newer Lockholm wrote it', async () => {
     await openDataFolder(path);
-    writeFileSync(mark(), 'lockholm data format 2\n');
-    await assert.rejects(openDataFolder(path), refusal('newer-format', /format 2.*later one/));
-    assert.equal(readFileSync(mark(), 'utf8'), 'lockholm data format 2\n');
+    writeFileSync(mark(), 'lockholm data format 3\n');
+    await assert.rejects(openDataFolder(path), refusal('newer-format', /format 3.*later one/));
+    assert.equal(readFileSync(mark(), 'utf8'), 'lockholm data format 3\n');
   });
 });
 

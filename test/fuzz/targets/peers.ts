@@ -221,7 +221,7 @@ export const peerTargets: Targets = {
   'signed report': ofText(parseSignedReport, tlogError, JSON.stringify(readVectors('signed-report'))),
   'key of a log': ofText((text) => parseVerifierKey('log', text), tlogError, log.key),
   'error of an object store': ofBytes(parseXmlError, neverThrows, '<Error><Code>SlowDown</Code></Error>'),
-  'marker in an object store': ofText(parseMarker, neverThrows, '{"format":1,"lease":"a","owner":"b"}'),
+  'marker in an object store': ofText(parseMarker, neverThrows, '{"format":2,"lease":"a","owner":"b"}'),
   'JSON from AWS': ofText(parseJson, neverThrows, '{"a":["b"]}'),
   'join file': ofText(parseJoinFile, isFailure, JSON.stringify(readVectors('join-file'))),
   'approved request': ofText(parseSignedFile, clientError, ...approvals.map((file) => JSON.stringify(file))),

@@ -8,9 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { databasePath } from '../../../src/base/files/data-files.ts';
 import { findRows } from '../../../src/server/backup/copies/rows.ts';
-import { ArchiveWriter } from '../../../src/server/backup/repository/archive.ts';
 import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
-import type { RecoveryPoint } from '../../../src/server/backup/repository/recovery-point.ts';
 import { guardRemovals } from '../../../src/server/backup/repository/removals.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
@@ -66,18 +64,6 @@ async function openServer(t: TestContext, overrides: Partial<BackupSource> = {})
     deleteRow(id: string) {
       using database = new DatabaseSync(path);
       database.prepare('DELETE FROM row WHERE id = ?').run(id);
-    },
-    /** Takes a snapshot as 0.5.0 did: without an integrity check, and without a verdict in its summary. */
-    async saveUncheckedSnapshot() {
-      const { publish } = ArchiveWriter.prototype;
-      function publishWithoutVerdict(this: ArchiveWriter, ...[facts, ...rest]: Parameters<typeof publish>) {
-        const { isVerified: _, ...summary } = facts as RecoveryPoint;
-        return publish.call(this, summary, ...rest);
-      }
-      const verifying = t.mock.method(store, 'verify', ignore);
-      const publishing = t.mock.method(ArchiveWriter.prototype, 'publish', publishWithoutVerdict);
-      await save(true);
-      for (const { mock } of [verifying, publishing]) mock.restore();
     },
     async passDays(days: number) {
       clock.time += days * DAY_MS;
@@ -227,29 +213,12 @@ test('a row that is repaired and then marked as lost is backed up as deleted', a
   assert.deepEqual(await restore(), { ids: 'b', losses: [] });
 });
 
-for (const fault of ['hideLastRow', 'deleteRow'] as const)
-  test(`a restore skips a snapshot that 0.5.0 took from a damaged database (${fault})`, async (t) => {
-    const server = await openServer(t);
-    // The new chain has only snapshots without a verdict.
-    server.session.writer.breakChain();
-    await server.saveUncheckedSnapshot();
-    server[fault]('c');
-    await server.saveUncheckedSnapshot();
-    assert.equal((await server.restore()).ids, 'b', 'the damage is not known yet');
-    await server.passDays(1);
-    await server.put('a');
-    await server.save();
-    assert.deepEqual(await server.restore(), { ids: 'abc', losses: [] });
-    await server.passDays(8);
-    assert.deepEqual(await server.restore(), { ids: 'abc', losses: [] });
-  });
-
-test('an excess count from 0.5.0 names the recount, and pruning resumes once it is corrected', async (t) => {
+test('an excess count stops pruning until it is corrected', async (t) => {
   const { store, session, passDays } = await openServer(t);
   const entry = { ...noAmounts(), account: '', bucket: 'notes', table: 'note' };
   await store.commit({ entries: [{ ...entry, rowCount: 1 }] });
   await passDays(1);
-  assert.match(session.describe().pruningStopped ?? '', /0\.5\.0.*recount/);
+  assert.match(session.describe().pruningStopped ?? '', /rows were missing/);
   await store.commit({ entries: [{ ...entry, rowCount: -1 }] });
   await passDays(1);
   assert.equal(session.describe().pruningStopped, undefined);

@@ -1,5 +1,7 @@
 /** A restore checks only hashes, so the first start must check the MACs. */
 import assert from 'node:assert/strict';
+import { mkdtempDisposable } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ArchiveWriter } from '../../../src/server/backup/repository/archive.ts';
@@ -8,8 +10,10 @@ import { pointName } from '../../../src/server/backup/repository/repository.ts';
 import { planRestore } from '../../../src/server/backup/restore/plan.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
 import { allTables } from '../../../src/server/operator/subsystems.ts';
-import { startServer } from '../../support/server.ts';
-import { unpackFixture } from '../../system/fixtures/open.ts';
+import { lockholm } from '../../support/command-line.ts';
+import { allowOnDemandBackups, startProcess } from '../../support/server.ts';
+
+allowOnDemandBackups();
 
 async function forge(backup: string): Promise<void> {
   const repository = folderRepository(backup);
@@ -21,12 +25,16 @@ async function forge(backup: string): Promise<void> {
 }
 
 test('a server does not start on a restore of a forged recovery point', async () => {
-  await using fixture = await unpackFixture('0.5.0', 'single');
-  const path = (name: string) => join(fixture.folder, name);
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'lockholm-forged-'));
+  const path = (name: string) => join(folder.path, name);
+  const original = await startProcess({ data: path('data'), args: ['--seal', path('seal')] });
+  const created = await lockholm(['backup', 'create', path('snapshot'), '--data', original.data]);
+  await original.stop();
+  assert.equal(created.code, 0, created.stderr);
   await forge(path('snapshot'));
   await restoreBackup({ backup: path('snapshot'), data: path('forged'), tables: allTables });
   await assert.rejects(
-    startServer({ data: path('forged'), args: ['--seal', path('seal')] }).then((forged) => forged.stop()),
+    startProcess({ data: path('forged'), args: ['--seal', path('seal')] }).then((forged) => forged.stop()),
     /was changed after it was made/,
   );
 });

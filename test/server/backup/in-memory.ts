@@ -105,7 +105,7 @@ export function memoryServer() {
     const next = async (since?: string) =>
       since === undefined ? all.splice(0) : changes.splice(Number(since));
     return {
-      readSnapshot: { schema: 15, position, feedStart: '0', next, ledger: async () => [], close: ignore },
+      readSnapshot: { schema: 16, position, feedStart: '0', next, ledger: async () => [], close: ignore },
       unnumbered: [],
       extent: { first: 0, size: 0, lastEvent: '' },
       segments: new Set(),

@@ -46,7 +46,7 @@ export function byHand(repository: WritableRepository) {
       records: Records = [],
     ): Promise<RecoveryPoint> {
       const outline = { number, time: number, previous, timeline: '', position: '0', journal: EMPTY_JOURNAL };
-      const own = { id: 'a', repository: 'repo', schema: 15, hasChanges: number > 1 };
+      const own = { id: 'a', repository: 'repo', schema: 16, hasChanges: number > 1 };
       const point = { ...pointOfOutline(outline, 1), ...own, ...changes };
       if (!point.hasChanges) await archive(snapshotName(point), records, point);
       previous = (

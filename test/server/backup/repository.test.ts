@@ -101,7 +101,11 @@ test('an outline without a hash is damaged', async () => {
 
 test('a missing, a damaged and a newer repository are told apart', async () => {
   const { files, repository } = memoryRepository();
-  for (const [code, text] of Object.entries({ damaged: '{}', newer: '{"format":2,"id":"a"}' })) {
+  for (const [code, text] of Object.entries({
+    damaged: '{}',
+    development: '{"format":1,"id":"a"}',
+    newer: '{"format":3,"id":"a"}',
+  })) {
     files.set(IDENTITY_FILE, Buffer.from(text));
     await assert.rejects(readIdentity(repository), { code });
   }

@@ -87,13 +87,13 @@ test('a restore that fails after it has filled the database says so, and can be 
   assert.deepEqual(committed, [{ id: (await readPendingRestore(data))?.id }]);
 });
 
-test('a backup for another seal, or of a later or an earlier version, is refused', async (t) => {
+test('a backup for another seal, or of a later or a development version, is refused', async (t) => {
   const { refuses, point } = await backupOf(t);
   await refuses({ checkSeal: () => Promise.reject(new Error('another seal')) }, /another seal/);
   await point(1, { schema: 1000 });
   await refuses({}, { code: 'newer' });
-  await point(1, { schema: 14 });
-  await refuses({}, { code: 'older', message: /Lockholm 0\.5\.0 \(commit 65b0df3d\) first/ });
+  await point(1, { schema: 15 });
+  await refuses({}, { code: 'development' });
 });
 
 test('nodes refuse a backup with anything that needs a disk, except the tiles of the log', async (t) => {

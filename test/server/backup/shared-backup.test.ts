@@ -94,7 +94,7 @@ function saveAtOnce(
   return shared.save().finally(() => mock.restore());
 }
 
-test('a node ignores changes of a table that only an older version had', async (t) => {
+test('a node ignores changes of a table that it does not know', async (t) => {
   const changes = async () => [{ position: '1', table: 'last-usage', id: 'a', version: 0 }];
   const node = await setUpNode(t, { changes });
   t.mock.method(node.parts.source, 'tableNamed', () => assert.fail('there is no such table'));

@@ -150,7 +150,7 @@ test('tables have distinct names, and backups exclude those that say so', () => 
     allTables.filter(({ backup }) => backup === 'never').map(({ name }) => name),
     [
       ...['shared-settings', 'node', 'leader', 'ledger-count', 'console-key', 'ended-seal'],
-      ...['backup-progress', 'unsaved-key', 'journal-segment', 'scrub'],
+      ...['backup-progress', 'unsaved-key', 'scrub'],
       ...['import-key', 'unused-content', 'content-claim', 'lifecycle-run', 'snapshot-block'],
     ],
   );
@@ -169,7 +169,7 @@ test('a new table has a migration that names it, so that an older Lockholm refus
     .map((file) => readFileSync(join(folder, file), 'utf8'));
   for (const { name, sinceSchema } of services.flatMap(({ tables }) => tables))
     assert.ok(
-      migrations[Math.max(0, sinceSchema - OLDEST_SCHEMA)]?.split(/[\s,.]+/).includes(name),
+      migrations[sinceSchema - OLDEST_SCHEMA]?.split(/[\s,.]+/).includes(name),
       `give ${name} sinceSchema ${newestSchema() + 1}, and run npm run generate`,
     );
 });

@@ -66,7 +66,7 @@ for (const [when, note, left] of [
 ] as const)
   test(`a move that was interrupted ${when} is completed`, async (t) => {
     const { path, write, start, filesIn } = earlierServer(t);
-    write(`${HOME}/VERSION`, 'lockholm data format 1\n');
+    write(`${HOME}/VERSION`, 'lockholm data format 2\n');
     write(`${HOME}/${note}`, path('data'));
     for (const [name, text] of Object.entries(left)) write(name, text);
     await start();

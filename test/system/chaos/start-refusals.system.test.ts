@@ -100,8 +100,8 @@ const damages: readonly Damage[] = [
   },
   {
     name: 'a newer Lockholm wrote the folder',
-    message: /format 2.*run the Lockholm that wrote it or a later one/,
-    damage: (path) => writeFileSync(join(path, 'VERSION'), 'lockholm data format 2\n'),
+    message: /format 3.*run the Lockholm that wrote it or a later one/,
+    damage: (path) => writeFileSync(join(path, 'VERSION'), 'lockholm data format 3\n'),
   },
   {
     name: 'a newer Lockholm wrote the store',

@@ -2,23 +2,24 @@
  * Runs the commands for restoring and upgrading nodes, from docs/deployment/high-availability.md and
  * upgrading.md.
  */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
-import { newestSchema } from '../../../src/server/platform/database/sqlite/migrate.ts';
 import { until } from '../../server/backup/site.ts';
 import { startHeld } from '../../server/recovery/recovery-mode.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
+import { writeNextProgram } from '../../support/next-version.ts';
 import { createRootKey, startNodes } from '../../support/nodes.ts';
 import { sql, startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
@@ -99,31 +100,12 @@ test('a database is restored, and one that was put back is held until it is kept
   assert.match(back.stdout, /lockholm serve --data \S+ --store '' --backup/, back.stderr);
 });
 
-/** Returns the entry point of a copy of the program that has one more migration. */
-function newerRelease(): string {
-  const root = join(cwd, 'newer');
-  const program = join(root, lockholmMain.endsWith('.ts') ? 'src' : 'dist');
-  mkdirSync(root);
-  // Other tests are writing to the compile cache.
-  const filter = (path: string) => path !== programEnvironment.NODE_COMPILE_CACHE;
-  cpSync(realpathSync(dirname(lockholmMain)), program, { recursive: true, filter });
-  for (const name of ['package.json', 'node_modules'])
-    symlinkSync(join(import.meta.dirname, '../../..', name), join(root, name));
-  const file = `${String(newestSchema() + 1).padStart(4, '0')}-test.sql`;
-  writeFileSync(join(program, 'server/platform/database/sqlite/migrations', file), 'SELECT 1');
-  writeFileSync(
-    join(program, 'server/platform/database/postgres/migrations', file),
-    'CREATE TABLE lockholm.added ()',
-  );
-  return lockholmMain.replace(dirname(lockholmMain), program);
-}
-
 test('a newer node waits for the upgrade, after which older nodes answer 503 and exit', async (t) => {
   const url = await postgres.createDatabase();
   const cluster = await startNodes(url, 1);
   t.after(() => cluster.stop());
   const [older] = cluster.nodes as [TestServer];
-  const main = newerRelease();
+  const main = writeNextProgram(join(cwd, 'newer'));
   const admin = await freeAddress();
   const env = { ...common, LOCKHOLM_STORE: url, LOCKHOLM_SEAL: cluster.seal };
   const newer = spawn(

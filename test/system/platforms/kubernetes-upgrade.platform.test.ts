@@ -1,8 +1,8 @@
 /**
- * Runs docs/operations/upgrading.md on the chart, from the real package of 0.5.0 and with that version's
- * settings. A tenant's HSM machine runs beside the cluster, and stays on 0.5.0. All objects are under a key
- * in that machine's device. There is no key host, because the chart cannot use one. The tests run in their
- * order.
+ * Runs docs/operations/upgrading.md on the chart, from this version to a next version with the same schema.
+ * docs/nodes-backup.system.test.ts covers an upgrade that migrates the schema. A tenant's HSM machine runs
+ * beside the cluster, and is not upgraded. All objects are under a key in that machine's device. There is no
+ * key host, because the chart cannot use one. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -11,17 +11,17 @@ import { type TestContext, test } from 'node:test';
 import { CreateBucketCommand, PutBucketEncryptionCommand } from '@aws-sdk/client-s3';
 import { parse, stringify } from 'yaml';
 import { blockWith } from '../../support/documents.ts';
-import { earlierPackage } from '../../support/earlier-release.ts';
+import { lockholmMain } from '../../support/environment.ts';
 import { createToken } from '../../support/tokens.ts';
 import {
   addressOf,
   assertEachPodReadsAll,
   clientsOf,
-  EARLIER_IMAGE,
   folder,
   INSTALL,
   inFolder,
   install,
+  NEXT_IMAGE,
   podsField,
   run,
   settingsFor,
@@ -34,17 +34,15 @@ import { MACHINE_ADDRESS } from './containers/namespaces.ts';
 import { eventually, startDaemon } from './containers/shell.ts';
 
 const POD_NETWORK = `${MACHINE_ADDRESS.replace(/\d+$/, '0')}/24`;
-const EARLIER = 'earlier/bin/lockholm';
 const UPGRADE = blockWith('docs/operations/upgrading.md', 'helm upgrade');
 const ROLL_BACK = blockWith('docs/operations/upgrading.md', 'helm rollback');
 
-async function installEarlier(): Promise<void> {
-  await run(`mkdir earlier; tar -xzf '${await earlierPackage()}' --strip-components 1 -C earlier`);
-  const { settings } = parse(inFolder('values.yaml'));
-  writeValues({ settings: { ...settings, 'hsm-allow-list': POD_NETWORK, 'journal-retention-days': 400 } });
-  await install(
-    INSTALL.replace(/^lockholm/m, EARLIER).replace(/packaging\S*/, `earlier/$& --set image=${EARLIER_IMAGE}`),
-  );
+/** Installs this version, and then puts the next version's image into the values, as the guide says. */
+async function installCluster(): Promise<void> {
+  const settings = { ...parse(inFolder('values.yaml')).settings, 'hsm-allow-list': POD_NETWORK };
+  writeValues({ settings });
+  await install(INSTALL);
+  writeValues({ settings, image: NEXT_IMAGE });
 }
 
 async function addTenantMachine(): Promise<void> {
@@ -59,15 +57,16 @@ async function addTenantMachine(): Promise<void> {
     mkdir ~/.aws
     printf '%s\\n' [shop] aws_access_key_id=${credentials.accessKeyId} aws_secret_access_key=${credentials.secretAccessKey} \\
       region=us-east-1 endpoint_url=https://lockholm.example.com:4566 > ~/.aws/credentials`);
-  const host = 'hsm host --profile shop --data hsms --provider nobody --devices devices.yaml';
-  startDaemon('bash', ['-c', `cd '${folder}'; exec ${EARLIER} ${host}`]);
-  await eventually(() => run(`${EARLIER} machine list --profile shop --json | grep '"Connected": true'`));
-  await run(`${EARLIER} key-store create safe --device safe --pin-file '${token.pinFile}' --profile shop
-    ${EARLIER} key create payroll --key-store safe --profile shop`);
+  const machines = JSON.stringify([{ kind: 'server', profile: 'shop' }]);
+  const host = `serve --as tenant-hsm-host --machines '${machines}' --data hsms --devices devices.yaml`;
+  startDaemon('bash', ['-c', `cd '${folder}'; exec '${process.execPath}' '${lockholmMain}' ${host}`]);
+  await eventually(() => run(`lockholm machine list --profile shop --json | grep '"Connected": true'`));
+  await run(`lockholm key-store create safe --device safe --pin-file '${token.pinFile}' --profile shop
+    lockholm key create payroll --key-store safe --profile shop`);
 }
 
-test('version 0.5.0 serves with a device on a tenant’s machine', async () => {
-  await installEarlier();
+test('this version serves with a device on a tenant’s machine', async () => {
+  await installCluster();
   await addTenantMachine();
   const service = await clientsOf('service');
   const Bucket = 'orders';
@@ -106,8 +105,8 @@ async function underPatientWriter(t: TestContext, event: () => Promise<unknown>)
 
 /** Creates a key in the device, and checks the audit log and the cluster's status. */
 async function checkCluster(name: string): Promise<void> {
-  await run(`${EARLIER} key create ${name} --key-store safe --profile shop
-    ${EARLIER} audit verify --profile shop
+  await run(`lockholm key create ${name} --key-store safe --profile shop
+    lockholm audit verify --profile shop
     kubectl exec lockholm-0 -- lockholm status`);
 }
 
@@ -116,15 +115,15 @@ test('an upgrade whose first pod does not start can be rolled back, and loses no
   await underPatientWriter(t, async () => {
     await run(`${upgrade} --set settings.init=/missing.yaml`);
     await eventually(() => run('kubectl logs lockholm-1 | grep /missing.yaml'));
-    await assertImages(EARLIER_IMAGE, PUSHED_IMAGE);
+    await assertImages(PUSHED_IMAGE, NEXT_IMAGE);
     await run(ROLL_BACK);
   });
-  await assertImages(EARLIER_IMAGE, EARLIER_IMAGE);
+  await assertImages(PUSHED_IMAGE, PUSHED_IMAGE);
 });
 
 test('the upgrade loses no write that was acknowledged', async (t) => {
   await underPatientWriter(t, () => run(UPGRADE));
-  await assertImages(PUSHED_IMAGE, PUSHED_IMAGE);
+  await assertImages(NEXT_IMAGE, NEXT_IMAGE);
 });
 
 test('afterwards the device takes a new key, the log verifies, and no problem is critical', () =>
@@ -132,6 +131,6 @@ test('afterwards the device takes a new key, the log verifies, and no problem is
 
 test('a rollback keeps all that the new version has acknowledged', async (t) => {
   await underPatientWriter(t, () => run(ROLL_BACK));
-  await assertImages(EARLIER_IMAGE, EARLIER_IMAGE);
+  await assertImages(PUSHED_IMAGE, PUSHED_IMAGE);
   await checkCluster('reverted');
 });

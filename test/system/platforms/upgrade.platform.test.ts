@@ -1,22 +1,22 @@
 /**
- * Runs docs/operations/upgrading.md under systemd, from the real package of 0.5.0. The server has a key host,
- * and a key store in a hardware HSM. A second key store is on the tenant's HSM host. Version 0.5.0 sets up
- * all three machines, so they keep its service units and configuration files. The tests run in their order.
+ * Runs docs/operations/upgrading.md under systemd, from this clone's package to that of the next version, which
+ * migrates the schema. The server has a key host, and a key store in a hardware HSM. A second key store is on
+ * the tenant's HSM host. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, type TestContext, test } from 'node:test';
 import { lockholmVersion } from '../../../src/base/files/version.ts';
 import { blockWith } from '../../support/documents.ts';
-import { earlierPackage } from '../../support/earlier-release.ts';
 import { createNetwork, type Machine, requireMachines } from '../../support/machines.ts';
+import { NEXT_VERSION, nextPackage } from '../../support/next-version.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { findModule } from '../../support/tokens.ts';
 import { logIn } from './hosts.ts';
 
 await requireMachines();
 await requirePrograms('softhsm2-util');
-const earlier = await readFile(await earlierPackage());
+const next = await nextPackage();
 const network = await createNetwork();
 after(() => network[Symbol.asyncDispose]());
 const [server, keyHost, tenant] = await Promise.all([
@@ -28,10 +28,10 @@ const [server, keyHost, tenant] = await Promise.all([
 const tenantSession = await logIn(tenant, 'root');
 
 const GUIDE = 'docs/operations/upgrading.md';
-const UNPACK = `cd /srv/release\n${blockWith(GUIDE, 'tar -xzf')}`;
+const UNPACK = `cd /srv/next\n${blockWith(GUIDE, 'tar -xzf')}`;
 const SWAP = blockWith(GUIDE, '> /opt/lockholm/stopped-at');
-const CHECK_WITH_EARLIER = blockWith(GUIDE, '/opt/lockholm-0.5.0/bin/lockholm');
-const ROLL_BACK = blockWith(GUIDE, 'mv -T /opt/lockholm-0.5.0 /opt/lockholm');
+const CHECK_WITH_PREVIOUS = blockWith(GUIDE, '/opt/lockholm-previous/bin/lockholm');
+const ROLL_BACK = blockWith(GUIDE, 'mv -T /opt/lockholm-previous /opt/lockholm');
 
 /** Runs commands of the guide on the tenant's host, with the changes that the guide names for that host. */
 const runOnTenantHost = (script: string) =>
@@ -48,12 +48,8 @@ async function assertVersion(machine: Machine, version: string): Promise<void> {
 
 /** The device's owner works on the server, because its HSMs can be reached only from there. */
 const asOwner = { env: { AWS_SHARED_CREDENTIALS_FILE: '/media/safe/lockholm/credentials' } };
-/** Version 0.5.0 unlocks a key store with `restore`. */
-type UnlockCommand = 'restore' | 'unlock';
-const unlockDevice = (command: UnlockCommand) =>
-  server.waitFor(`lockholm key-store ${command} safe`, asOwner);
-const unlockTenant = (command: UnlockCommand) =>
-  tenant.waitFor(`lockholm key-store ${command} vault --profile shop`);
+const unlockDevice = () => server.waitFor('lockholm key-store unlock safe', asOwner);
+const unlockTenant = () => tenant.waitFor('lockholm key-store unlock vault --profile shop');
 
 /** Defines `s3` and `kms`, which do not repeat a call. The AWS CLI starts too slowly to measure a pause. */
 const CLIENT = `
@@ -137,11 +133,14 @@ safe: {module: ${module}, token: lockholm, account: "000000000000", environment:
 END`);
 }
 
-test('version 0.5.0 serves with a key host, a device and a tenant’s machine', async () => {
+test('this version serves with a key host, a device and a tenant’s machine', async () => {
   for (const machine of [server, keyHost, tenant]) {
     await machine.run(
-      'mkdir /opt/lockholm; tar -xz --strip-components 1 -C /opt/lockholm; ln -s /opt/lockholm/bin/lockholm /usr/local/bin',
-      { input: earlier },
+      `mkdir /opt/lockholm /srv/next
+      tar -xzf /srv/release/lockholm-*-linux-*.tgz --strip-components 1 -C /opt/lockholm
+      ln -s /opt/lockholm/bin/lockholm /usr/local/bin
+      cat > /srv/next/lockholm-${NEXT_VERSION}-linux-${process.arch}.tgz`,
+      { input: next },
     );
     await machine.run('cd /usr/local/bin; cat > timedatectl; chmod +x timedatectl', { input: TIMEDATECTL });
   }
@@ -179,26 +178,26 @@ test('version 0.5.0 serves with a key host, a device and a tenant’s machine', 
   await server.run('lockholm backup drill');
 });
 
-test('after a first start that fails, 0.5.0 serves again with its HSMs, and nothing is lost', async (t) => {
+test('after a first start that fails, this version serves again with its HSMs, and nothing is lost', async (t) => {
   await server.run(UNPACK);
   await underWriters(t, async () => {
     await server.run('mv /opt/lockholm-new/dist/main.js .');
     await server.run(`${SWAP} --no-block`);
     await server.waitFor('journalctl --unit lockholm | grep MODULE_NOT_FOUND');
-    await server.run(`${CHECK_WITH_EARLIER}\n${ROLL_BACK}`);
+    await server.run(`${CHECK_WITH_PREVIOUS}\n${ROLL_BACK}`);
     await server.run('mv main.js /opt/lockholm-new/dist');
-    await unlockDevice('restore');
-  });
-  await assertVersion(server, '0.5.0');
-});
-
-test('the server’s upgrade loses nothing, while its key host and the tenant’s host run 0.5.0', async (t) => {
-  await underWriters(t, async () => {
-    await server.run(SWAP);
-    await unlockDevice('unlock');
+    await unlockDevice();
   });
   await assertVersion(server, lockholmVersion());
-  await server.run('cmp /etc/lockholm.yaml /etc/lockholm.yaml-0.5.0; systemctl start lockholm-check');
+});
+
+test('the server’s upgrade loses nothing, while its key host and the tenant’s host are not upgraded', async (t) => {
+  await underWriters(t, async () => {
+    await server.run(SWAP);
+    await unlockDevice();
+  });
+  await assertVersion(server, NEXT_VERSION);
+  await server.run('cmp /etc/lockholm.yaml /etc/lockholm.yaml-previous; systemctl start lockholm-check');
 });
 
 /** Creates a key in each custom key store, stores an object under it, and verifies the audit log. */
@@ -215,13 +214,13 @@ async function useKeyStores(suffix: string): Promise<void> {
     lockholm audit verify --profile shop`);
 }
 
-test('both key stores take new keys, and the tenant’s command of 0.5.0 verifies the audit log', () =>
+test('both key stores take new keys, and the tenant’s older command verifies the audit log', () =>
   useKeyStores('mixed'));
 
 test('the key host’s upgrade loses nothing, and its record of key usage has all keys', async (t) => {
   await keyHost.run(UNPACK);
   await underWriters(t, () => keyHost.run(SWAP));
-  await assertVersion(keyHost, lockholmVersion());
+  await assertVersion(keyHost, NEXT_VERSION);
   const record = await keyHost.run('lockholm machine cut-off --dry-run --since 1d --json');
   const keys = Number(await tenant.run('grep -c ^new- written'));
   assert.ok(new Set(record.match(/:key\/[\w-]+/g)).size > keys, record);
@@ -231,9 +230,9 @@ test('the upgrade of the tenant’s HSM host loses nothing', async (t) => {
   await runOnTenantHost(UNPACK);
   await underWriters(t, async () => {
     await runOnTenantHost(SWAP);
-    await unlockTenant('unlock');
+    await unlockTenant();
   });
-  await assertVersion(tenant, lockholmVersion());
+  await assertVersion(tenant, NEXT_VERSION);
   await useKeyStores('upgraded');
 });
 
@@ -243,56 +242,30 @@ test('doctor finds no problem on any machine, also after the settings are rewrit
     lockholm custody declare --pulled-copy Ann
     lockholm backup drill`);
   await followDoctor('recovery');
-  const disableSwap = blockWith(GUIDE, 'MemorySwapMax');
-  for (const machine of [server, keyHost]) await machine.run(disableSwap);
-  await runOnTenantHost(disableSwap);
   assert.deepEqual(await notesOf(server), ['custodians']);
   assert.deepEqual(await notesOf(keyHost), []);
   assert.deepEqual(await notesOf(tenant, tenantSession), []);
 });
 
-test('the check before a rollback refuses a configuration that only the new version accepts', async () => {
-  await server.run('cp -p /etc/lockholm.yaml accepted.yaml; lockholm custody declare --self-hosted no');
-  const { code, stderr } = await server.attempt(CHECK_WITH_EARLIER);
-  assert.equal(code, 2, stderr);
-  assert.match(stderr, /hosted/);
-  // The database keeps the fact in its history of declarations, which 0.5.0 reads after the rollback.
-  await server.run(`cp -p accepted.yaml /etc/lockholm.yaml\n${CHECK_WITH_EARLIER}`);
-});
-
-test('a rollback of the server keeps all that the new version has acknowledged', async (t) => {
-  await underWriters(t, async () => {
-    await server.run(ROLL_BACK);
-    await unlockDevice('restore');
-  });
-  await assertVersion(server, '0.5.0');
-  await useKeyStores('reverted');
-  await server.run('lockholm backup drill; lockholm custody report');
-  await notesOf(server);
-});
-
 test('a rollback of both hosts loses nothing', async (t) => {
   await underWriters(t, async () => {
-    await keyHost.run(`${CHECK_WITH_EARLIER}\n${ROLL_BACK}`);
-    await runOnTenantHost(`${CHECK_WITH_EARLIER}\n${ROLL_BACK}`);
-    await unlockTenant('restore');
+    await keyHost.run(`${CHECK_WITH_PREVIOUS}\n${ROLL_BACK}`);
+    await runOnTenantHost(`${CHECK_WITH_PREVIOUS}\n${ROLL_BACK}`);
+    await unlockTenant();
   });
-  for (const machine of [keyHost, tenant]) await assertVersion(machine, '0.5.0');
+  for (const machine of [keyHost, tenant]) await assertVersion(machine, lockholmVersion());
 });
 
-test('after a second upgrade, 0.5.0 restores all that was acknowledged before that upgrade', async (t) => {
-  await underWriters(t, async () => {
-    await server.run(SWAP);
-    await unlockDevice('unlock');
-  });
+test('this version restores all that was acknowledged before the upgrade', async () => {
   assert.doesNotMatch(await server.run(blockWith(GUIDE, 'find /opt')), /-new$/m);
   await server.run(blockWith(GUIDE, 'backup restore'));
   const [promote = '', resume = ''] = blockWith(GUIDE, 'backup promote').split('\n');
   // The command asks to be repeated if the first backup is slow.
   await server.waitFor(promote);
   await server.run(`${resume} --yes`);
-  await unlockDevice('restore');
-  await unlockTenant('restore');
+  await server.waitFor('lockholm key-store restore safe', asOwner);
+  await tenant.waitFor('lockholm key-store restore vault --profile shop');
+  await assertVersion(server, lockholmVersion());
   const stoppedAt = Date.parse((await server.run('cat /opt/lockholm/stopped-at')).trim());
   await tenant.run(`awk -F- '$2 < ${stoppedAt}' written > kept; mv kept written`);
   await assertReadable('written');

@@ -12,7 +12,7 @@ import { findRestoredLog, readRestoredLog } from '../../../server/backup/restore
 import type { JournalPage, JournalQuery } from '../../../server/log-tree/operations/read-journal.ts';
 import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
 import { JournalFiles, type ReadOptions } from '../../../server/platform/audit/journal/read-files.ts';
-import { refuseOldFolder } from '../../../server/platform/database/old-folder.ts';
+import { refuseDevelopmentServer } from '../../../server/platform/database/development-folder.ts';
 import { eventId } from '../../../verify/log/entry.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -48,7 +48,7 @@ export const firstRetained = async (data: string): Promise<number> =>
 async function openJournal(data: string): Promise<JournalSource> {
   const ask = await findNode(data);
   if (ask !== undefined) return throughNode(ask);
-  await refuseOldFolder(data);
+  refuseDevelopmentServer(data);
   const folder = journalPath(data);
   // Ignore errors here, because `JournalFiles.open` reports an unreadable folder.
   const restored = await findRestoredLog(folder).catch(() => undefined);

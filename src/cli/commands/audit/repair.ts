@@ -27,7 +27,7 @@ import {
 } from '../../../server/platform/audit/journal/local/segments.ts';
 import { JournalFiles } from '../../../server/platform/audit/journal/read-files.ts';
 import { lockholmEvent } from '../../../server/platform/audit/lockholm-event.ts';
-import { refuseOldFolder } from '../../../server/platform/database/old-folder.ts';
+import { refuseDevelopmentServer } from '../../../server/platform/database/development-folder.ts';
 import { ENTRY_LOST } from '../../../verify/log/entry.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
@@ -60,7 +60,7 @@ export function registerRepair(audit: Command): void {
     if (!existsSync(journalPath(data)))
       throw new Failure(`${data} has no audit log in files. Name the server's data folder with --data.`);
     using _owner = actAsOwner(data);
-    await refuseOldFolder(data);
+    refuseDevelopmentServer(data);
     using locks = new DisposableStack();
     for (const name of ['lock', 'front-lock'] as const) locks.defer(await lockDataFolder(data, name));
     const { head } = await JournalFiles.open(journalPath(data));

@@ -7,7 +7,7 @@ import { databasePath } from '../../../base/files/data-files.ts';
 import { readTile } from '../../../server/log-tree/tree/bundle.ts';
 import { bundlesInFolder } from '../../../server/log-tree/tree/bundle-store.ts';
 import { TREE_ROW, type TreeRecord, tileId, treeTable } from '../../../server/platform/audit/tree-rows.ts';
-import { refuseOldFolder } from '../../../server/platform/database/old-folder.ts';
+import { refuseDevelopmentServer } from '../../../server/platform/database/development-folder.ts';
 import { RULES_ROW, rulesTable } from '../../../server/platform/service/custodians/rules.ts';
 import type { StoredLog } from '../../../verify/log/whole-log.ts';
 import { callOperator } from '../../client/operator-client.ts';
@@ -42,7 +42,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
     throw new Failure(
       `${data} has neither a database nor a running node. Name the server's data folder with --data.`,
     );
-  await refuseOldFolder(data);
+  refuseDevelopmentServer(data);
   const { openUnverifiedRows } = await import('../../../server/platform/database/sqlite/inspect.ts');
   const rows = openUnverifiedRows(databasePath(data), true);
   const record = (await rows.get(treeTable, TREE_ROW))?.value;

@@ -14,6 +14,11 @@ import {
 } from '../../../keys/seal/state.ts';
 import type { ObjectStore } from '../../../server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../server/backup/repository/cipher.ts';
+import { folderReader } from '../../../server/backup/repository/folder-reader.ts';
+import {
+  refuseDevelopmentBucket,
+  refuseDevelopmentRepository,
+} from '../../../server/backup/repository/identity.ts';
 import { openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { type BucketSettings, isBucketUrl } from '../../../server/platform/bucket/settings.ts';
@@ -115,14 +120,21 @@ export const openClient = (
 
 /**
  * Opens an encrypted repository: a bucket, or a copy of a bucket in a folder. Returns undefined for an
- * ordinary repository in a folder.
+ * ordinary repository in a folder. Rejects with BackupError if a development version wrote the repository.
  */
-export const openEncrypted = async (
+export async function openEncrypted(
   repository: string,
   command: CommandUnknownOpts,
   settings: BackupSettings,
-): Promise<ObjectStore | undefined> =>
-  isBucketUrl(repository) ? openClient(repository, command, settings) : openCopyOfBucket(repository);
+): Promise<ObjectStore | undefined> {
+  if (!isBucketUrl(repository)) {
+    await refuseDevelopmentRepository(folderReader(repository), repository);
+    return openCopyOfBucket(repository);
+  }
+  const client = openClient(repository, command, settings);
+  await refuseDevelopmentBucket(client);
+  return client;
+}
 
 /** Returns a function that reads the Shamir shares from the files of `--share`. */
 export const givenShares =

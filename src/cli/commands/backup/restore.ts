@@ -80,13 +80,14 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     const { store, storePasswordFile } = settings.store(settingFlags(self));
     if (volumeData !== undefined && store === null)
       throw new Failure('Give --volume-data only with --store.', EXIT_USAGE);
+    // The backup is opened first, because connecting creates the tables of a new database.
+    const client = await openEncrypted(folder, self, settings);
     await using closing = new AsyncDisposableStack();
     const postgres =
       store === null
         ? undefined
         : closing.adopt(await connectToRestore(store, storePasswordFile), (open) => open.close());
     const seal = settings.hasKeyHost(settingFlags(self)) ? undefined : settings.seal(settingFlags(self));
-    const client = await openEncrypted(folder, self, settings);
     const repository = client && bucketRepository(client, await openCipher(self, settings));
     // These modules are imported late because they load the services, which other commands do not need.
     const { restoreBackup } = await import('../../../server/backup/restore/restore.ts');

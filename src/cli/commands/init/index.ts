@@ -6,6 +6,7 @@
  * `Answers` are the values of the command's flags and prompts. A *recovery folder* holds what a restore needs
  * besides the backup, such as the seal and the configuration file.
  */
+
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -19,6 +20,7 @@ import { kindOfFile } from '../../installation/this-machine.ts';
 import { OFF_SITE_BACKUP } from '../../off-site-backup/code.ts';
 import { givenFlags } from '../../program/program.ts';
 import { completeAnswers, readAnswers } from '../../setup/answers.ts';
+import { refuseDevelopmentData, refuseDevelopmentRecoveryFolder } from '../../setup/development-data.ts';
 import { refusal } from '../../setup/machine-plan.ts';
 import { planServer, type Site } from '../../setup/plan.ts';
 import {
@@ -120,6 +122,7 @@ export function registerInit(program: Command): void {
   command.action(async (options) => {
     const { dryRun = false, anotherNode, restore, at, share, machine, keyFile } = options;
     refuseArguments(command.args);
+    if (restore !== undefined) refuseDevelopmentRecoveryFolder(restore);
     const flags = givenFlags(command);
     if (options.as === OFF_SITE_BACKUP)
       return (await import('../../off-site-backup/init.ts')).initBackupMachine(flags);
@@ -210,6 +213,7 @@ async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Pr
   const kind = kindOfFile(settings);
   if (kind !== undefined)
     throw refusal(`${settings} is for --as ${kind}. Set up its server on another machine.`);
+  if (existsSync(settings)) await refuseDevelopmentData(writtenSettings(layout));
   if (await addsSignIn(layout, given)) return addSignIn(layout, given, isDryRun);
   if (existsSync(settings) && existsSync(unit)) {
     if (Object.keys(given).some((key) => key !== 'folder'))
@@ -285,6 +289,7 @@ async function addNode({ folder, ...others }: Answers, codes: Codes, isDryRun: b
   const secret = site.settings.keyHost === null ? 'first node’s seal' : 'key host’s pre-shared key';
   if (!existsSync(sealOrKey(site.settings)) && !enrollsKeyHost(admissions))
     throw misuse(`needs a copy of the ${secret} in ${sealOrKey(site.settings)}`);
+  await refuseDevelopmentData(site.settings);
   checkSite(site);
   if (!enrollsKeyHost(admissions)) await checkKeyHost(site);
   if (!existsSync(layout.unit)) await requireFreePorts(site);

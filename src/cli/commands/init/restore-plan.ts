@@ -4,10 +4,12 @@
  * recovery folder and the flags, so that the operator can review an untrusted folder. `planRestore` then
  * inspects this machine, its database and its buckets. Neither function changes anything.
  */
+
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { databasePath } from '../../../base/files/data-files.ts';
 import { isMountPoint } from '../../../base/files/disks.ts';
+import { refuseDevelopmentBackup } from '../../../server/backup/development-backup.ts';
 import { IDENTITY_FILE } from '../../../server/backup/repository/identity.ts';
 import { isOffSiteRun, openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
 import { readPendingRestore } from '../../../server/backup/restore/pending-restore.ts';
@@ -19,6 +21,7 @@ import { hostsIn } from '../../../server/settings/machine-entries.ts';
 import { loadSettings, type Settings } from '../../../server/settings/settings.ts';
 import { layoutFor } from '../../installation/layout.ts';
 import { asUsageError } from '../../installation/settings-file.ts';
+import { refuseDevelopmentData } from '../../setup/development-data.ts';
 import { chooseOnDemandBackupFolder, findChosenOnDemandBackupFolder } from '../../setup/on-demand-backups.ts';
 import type { Site } from '../../setup/plan.ts';
 import { checkSite, requireFreePorts } from '../../setup/preflight.ts';
@@ -140,6 +143,8 @@ export function draftRestore(
  */
 export async function planRestore(draft: RestoreDraft, isContinued = false): Promise<RestorePlan> {
   const { layout, settings, copy, missingFiles, readable } = draft;
+  if (copy !== undefined) await refuseDevelopmentBackup(copy);
+  await refuseDevelopmentData(readable);
   if (copy !== undefined && !isContinued && !namesIn(copy).includes('points'))
     throw refusal(`${copy} has no backup: name one run of the off-site backup.`);
   const backup = await requireBackup(settings, copy);

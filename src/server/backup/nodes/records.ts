@@ -69,9 +69,3 @@ export const unsavedKeyTable = defineTable<{ readonly ids: readonly string[] }>(
   name: 'unsaved-key',
   ...ofRunningNodes,
 });
-
-/**
- * Version 0.3.0 left a row here for each part of the audit log in its backups. Nothing reads or writes them
- * any more.
- */
-export const segmentTable = defineTable<object>({ name: 'journal-segment', ...ofRunningNodes });

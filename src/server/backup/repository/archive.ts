@@ -10,7 +10,8 @@ import { assertDefined } from '../../../base/ids.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Row } from '../../platform/database/contract.ts';
 import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
-import { BackupError, damagedFile, ignoreDamage, missingFile } from '../errors.ts';
+import { isDevelopmentSchema } from '../../platform/database/sqlite/migrate.ts';
+import { BackupError, damagedFile, developmentBackup, ignoreDamage, missingFile } from '../errors.ts';
 import { COPY_CHUNK } from './copies.ts';
 import type { Outline, RecordHeader, RecoveryPoint } from './recovery-point.ts';
 import { pointOfOutline } from './recovery-point.ts';
@@ -147,7 +148,10 @@ export class ArchiveWriter {
   }
 }
 
-/** Reads a summary without checking its MAC. Rejects with BackupError `damaged`. */
+/**
+ * Reads a summary without checking its MAC. Rejects with BackupError `damaged`, or with `development` for a
+ * recovery point or snapshot that a development version wrote.
+ */
 export async function openArchive<Summary>(repository: Repository, name: string): Promise<Archive<Summary>> {
   const size = await repository.size(name);
   if (size === undefined) throw missingFile(name);
@@ -161,6 +165,7 @@ export async function openArchive<Summary>(repository: Repository, name: string)
   if (!checksumOf(name, bytes, mac).equals(tail.subarray(MAC_SIZE, -4))) throw damagedFile(name);
   const summary = parse<Archive<Summary>['summary']>(bytes, name);
   if (summary?.records?.size !== at) throw damagedFile(name);
+  if ('schema' in summary && isDevelopmentSchema(Number(summary.schema))) throw developmentBackup();
   return { name, hash: hash('sha256', bytes, 'hex'), mac: mac.toString('hex'), summary };
 }
 

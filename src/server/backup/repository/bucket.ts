@@ -21,7 +21,7 @@ import {
   type RepositoryCipher,
 } from './cipher.ts';
 import { COPY_CHUNK } from './copies.ts';
-import { IDENTITY_FILE, identityText } from './identity.ts';
+import { IDENTITY_FILE, identityText, refuseDevelopmentBucket } from './identity.ts';
 import { requireRepository, type WritableRepository } from './repository.ts';
 import { isRefusedWrite } from './reserve.ts';
 
@@ -79,9 +79,10 @@ async function listGroups(client: ObjectStore, copies: string): Promise<string[]
 export const generationOfCopy = (objectKey: string): number =>
   Number(/^files\/(\d{1,9})\/0[0-9a-f]\/[\w-]+$/.exec(objectKey)?.[1]);
 
-/** Creates an empty repository under an unused prefix. Rejects with BackupError `target` or BucketError. */
+/** Creates an empty repository under an unused prefix. Rejects with BackupError or BucketError. */
 export async function initBucketRepository(client: ObjectStore, id: string): Promise<void> {
   const notEmpty = new BackupError('target', `${client.url} is not empty: name an unused prefix`);
+  await refuseDevelopmentBucket(client);
   for await (const { key } of client.list()) if (!key.startsWith('probe/')) throw notEmpty;
   await client.checkAccess();
   if (!(await client.put(IDENTITY_FILE, Buffer.from(identityText(id)), { ifAbsent: true }))) throw notEmpty;

@@ -25,7 +25,7 @@ import { ignoreMissing, listIfExists } from '../../../base/files/missing-files.t
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { BackupError } from '../errors.ts';
 import { folderReader, pathWithin } from './folder-reader.ts';
-import { IDENTITY_FILE, identityText } from './identity.ts';
+import { IDENTITY_FILE, identityText, refuseDevelopmentRepository } from './identity.ts';
 import type { WritableRepository } from './repository.ts';
 import { newUpload, putFile } from './repository.ts';
 import { BULK_RESERVES, backupReserveOf } from './reserve.ts';
@@ -126,13 +126,14 @@ export async function removeFolder(folder: string, progress: () => void): Promis
 
 /**
  * Creates an empty repository in a new or empty folder. The repository belongs to `owner` (which only root
- * can pass), or else to the folder's owner. Rejects with BackupError `target`.
+ * can pass), or else to the folder's owner. Rejects with BackupError `target` or `development`.
  */
 export async function initRepository(
   root: string,
   id: string,
   owner?: Pick<Stats, 'uid' | 'gid'>,
 ): Promise<void> {
+  await refuseDevelopmentRepository(folderReader(root), root);
   try {
     await mkdir(root, { mode: 0o700 }).catch(ignoreExisting);
     if ((await readdir(root)).some((name) => name !== 'lost+found')) throw new Error('it is not empty');

@@ -61,8 +61,8 @@ export interface RecoveryPoint {
   readonly lockholm: string;
   /** The name of the node that began the audit log. */
   readonly node: string;
-  /** The name of the node that wrote it. It is absent before schema 11. */
-  readonly writer?: string;
+  /** The name of the node that wrote it. */
+  readonly writer: string;
   /** The data folder of the single server that wrote it. */
   readonly folder?: string;
   /** The id of the server's last restore; empty if there was none. */
@@ -108,11 +108,9 @@ export interface RecoveryPoint {
   readonly isFinal?: true;
   /**
    * In a snapshot, whether it is known to have all rows of the database (../write/snapshot-rows.ts). It is
-   * absent in the snapshots of 0.5.0, which checked nothing.
+   * absent in a recovery point.
    */
   readonly isVerified?: boolean;
-  /** Set if the server knew at this instant that its database was corrupt. */
-  readonly isDatabaseCorrupt?: true;
 }
 
 /** Returns the warning for a snapshot that failed its verification, or none. */
@@ -176,6 +174,7 @@ export const pointOfOutline = (outline: Outline, seal: number): RecoveryPoint =>
   repository: '',
   lockholm: '',
   node: '',
+  writer: '',
   schema: 0,
   hasChanges: false,
   isLone: false,
@@ -223,7 +222,7 @@ export type RecordHeader =
   | readonly [kind: 'row', table: string, id: string, version: number, mac: string, fault?: 'damaged']
   | readonly [kind: 'unnumbered']
   | readonly [kind: 'block']
-  | readonly [kind: 'range', path: string, at: number, isChecked?: true]
+  | readonly [kind: 'range', path: string, at: number]
   | readonly [kind: 'span', path: string, first: number, last: number, start: number, size: number]
   | readonly [kind: 'file', path: string]
   | readonly [kind: 'list', path: string, at: number, files: readonly FileRef[]]

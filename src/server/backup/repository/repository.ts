@@ -8,7 +8,7 @@ import { hash } from 'node:crypto';
 import { basename } from 'node:path';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { damagedFile, missingFile } from '../errors.ts';
-import { IDENTITY_FILE, identityText, noRepository } from './identity.ts';
+import { IDENTITY_FILE, identityText, noRepository, refuseDevelopmentIdentity } from './identity.ts';
 import type { RecoveryPoint } from './recovery-point.ts';
 
 /** Storage for files that never change. An implementation MUST NOT recreate a repository that is missing. */
@@ -183,12 +183,16 @@ export async function requireRepository(repository: Pick<Repository, 'size' | 'l
   if ((await listNumbered(repository, 'points')).length === 0) throw noRepository();
 }
 
-/** Returns a message if the identity file is missing or damaged. `id` comes from a recovery point. */
+/**
+ * Returns a message if the identity file is missing or damaged. `id` comes from a recovery point. Rejects if
+ * the file is that of a development version, which must not be repaired.
+ */
 export async function findIdentityDamage(repository: Repository, id: string): Promise<string | undefined> {
   if ((await repository.size(IDENTITY_FILE)) === undefined) {
     await requireRepository(repository);
     return missingFile(IDENTITY_FILE).message;
   }
   const text = (await repository.read(IDENTITY_FILE, 0, 1024)).toString();
+  refuseDevelopmentIdentity(text);
   return text === identityText(id) ? undefined : damagedFile(IDENTITY_FILE).message;
 }

@@ -95,9 +95,7 @@ export async function planRestore(
           damage: [...damage],
           otherDamage: identity === undefined ? [...otherDamage] : [...otherDamage, identity],
         };
-        // Version 0.5.0 did not verify its snapshots, so one may have been taken after the damage occurred.
-        const isDamageKnown = fallback !== undefined || chain.target.summary.isDatabaseCorrupt;
-        if (snapshot.summary.isVerified ?? !isDamageKnown) return plan;
+        if (snapshot.summary.isVerified) return plan;
         fallback = plan;
       }
     }

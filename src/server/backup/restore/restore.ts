@@ -23,7 +23,7 @@ import { dirname, join } from 'node:path';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { databasePath, nodePath, pendingRestorePath } from '../../../base/files/data-files.ts';
-import { openDataFolder } from '../../../base/files/data-folder.ts';
+import { openDataFolder, refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
@@ -31,12 +31,10 @@ import { HSM_BACKUPS_FOLDER } from '../../../keys/hsm-host/files.ts';
 import type { SealedRecoveryPoint } from '../../../keys/seal/state.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { Row } from '../../platform/database/contract.ts';
-import { PREVIOUS_RELEASE } from '../../platform/database/old-data.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
 import { requireEmpty } from '../../platform/database/postgres/loader.ts';
 import { openReadOnly, openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
 import { openDiskMap, openStoreLoader } from '../../platform/database/sqlite/loader.ts';
-import { isEarlierSchema } from '../../platform/database/sqlite/migrate.ts';
 import { Reads } from '../../platform/database/sqlite/reads.ts';
 import type { Table } from '../../platform/database/table.ts';
 import { RULES_ROW, rulesTable } from '../../platform/service/custodians/rules.ts';
@@ -46,6 +44,7 @@ import { generationOf } from '../../services/s3/index.ts';
 import { BackupError } from '../errors.ts';
 import { proofRow } from '../repository/archive.ts';
 import { folderRepository } from '../repository/folder.ts';
+import { refuseDevelopmentRepository } from '../repository/identity.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { snapshotWarnings, staleClusterText } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
@@ -158,6 +157,10 @@ const UNKNOWN_LOSSES =
  */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoreResult> {
   const { data, database } = options;
+  refuseDevelopmentFolder(data);
+  // An interrupted restore of a development version must be neither completed nor discarded.
+  refuseDevelopmentFolder(partialFolder(data));
+  await refuseDevelopmentRepository(repositoryOf(options), options.backup);
   const found = await stat(data).catch(ignoreMissing);
   if (found !== undefined && (!found.isDirectory() || (await readdir(data)).length > 0))
     throw new BackupError(
@@ -245,13 +248,6 @@ async function restoreRecoveryPoint(
   const repository = withProgress(repositoryOf(options), options.progress);
   const plan = await planRestore(repository, at);
   const point = plan.target.summary;
-  if (isEarlierSchema(point.schema))
-    throw new BackupError(
-      'older',
-      `the recovery point of ${new Date(point.time).toISOString()} in ${path} is too old for this version. ` +
-        `Restore it with ${PREVIOUS_RELEASE} first, and upgrade when that version serves requests: ` +
-        'docs/operations/upgrading.md#older-versions. Nothing was restored',
-    );
   if (options.needsNewest && plan.damage.length > 0)
     throw new BackupError(
       'damaged',

@@ -78,7 +78,7 @@ export const blockCopy = (capture: Capture, sha256: string): string =>
 
 export const captureTable = defineTable<Capture>({
   name: 'volume-capture',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'async',
   isDeciding: false,

@@ -30,13 +30,9 @@ export interface BackupState {
   readonly isWaiting?: boolean;
   /** The id of the repository, once it has been opened. */
   readonly id?: string;
-  readonly newest?: Pick<RecoveryPoint, 'time' | 'staleClusters'> & {
-    /** The backups of HSM clusters. Absent if the leader runs an earlier version. */
-    readonly clusters?: RecoveryPoint['clusters'];
-    /**
-     * The number of audit log entries in that recovery point. Absent if the leader runs an earlier version.
-     */
-    readonly logSize?: number;
+  readonly newest?: Pick<RecoveryPoint, 'time' | 'clusters' | 'staleClusters'> & {
+    /** The number of audit log entries in that recovery point. */
+    readonly logSize: number;
   };
   /** The content that was skipped because the repository was full. */
   readonly shortfall?: SkippedContent;

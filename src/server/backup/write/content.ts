@@ -245,7 +245,7 @@ export class ContentWriter {
       await this.#endSpan();
     this.#span ??= { path, first: at, last: at, start: this.#archive.size };
     this.#span.last = at;
-    return this.#archive.add(['range', path, at, true], bytes);
+    return this.#archive.add(['range', path, at], bytes);
   }
 
   async #endSpan(): Promise<void> {

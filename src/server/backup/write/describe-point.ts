@@ -35,7 +35,6 @@ export function describeInstant(
     id: randomUUID(),
     timeline: timeline(),
     ...(seal > 1 && { seal }),
-    ...(source.store.damage() !== undefined && { isDatabaseCorrupt: true as const }),
     hasChanges,
     lockholm,
     node,
@@ -60,7 +59,6 @@ export async function addsNothing(
     canonicalJson([journal, clusters, staleClusters, isFinal === true, folder]);
   return (
     state(point) === state(before) &&
-    point.isDatabaseCorrupt === before.isDatabaseCorrupt &&
     Math.abs(point.time - before.time) < IDLE_MS &&
     (point.position === before.position || (point.hasChanges && (await hasOnlyHeartbeats(before, source))))
   );

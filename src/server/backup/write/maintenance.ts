@@ -413,8 +413,7 @@ async function pruneBefore(
   allowsIncomplete = false,
 ): Promise<void> {
   const { id, source, pruner, writer, state, damage } = parts;
-  // Verify the database first. Version 0.5.0 did not verify its snapshots, and a scan of the database decides
-  // which captures of volumes are kept.
+  // Verify the database first, because a scan of it decides which captures of volumes are kept.
   await source.store.verify();
   if (!allowsIncomplete) await requireCurrentRows(source);
   await writer.checkNotReplaced();

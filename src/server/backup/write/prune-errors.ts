@@ -14,8 +14,7 @@ export const ROWS_CONTRADICT_LOG = 'rows contradict the audit log';
 const CORRUPT = 'the database is corrupt';
 const ROWS_MISSING =
   'rows were missing from the database at the newest snapshot (unless that is resolved already, follow ' +
-  'docs/operations/scrub-and-repair.md#missing-rows: lockholm backup restore gets lost rows back, but a wrong count ' +
-  'from 0.5.0 needs only a recount)';
+  'docs/operations/scrub-and-repair.md#missing-rows: lockholm backup restore gets lost rows back)';
 
 interface PruningState {
   readonly source: Pick<BackupSource, 'store' | 'hasRefusedRows'>;
@@ -37,13 +36,12 @@ export function whyPruningStopped({ source, state }: PruningState): string | und
 }
 
 /**
- * Whether any old recovery point may have the last copy of a database row. The snapshots of 0.5.0 were not
- * verified, so if every later snapshot lacks rows, the snapshots of 0.5.0 may lack those rows too.
+ * Whether any old recovery point may have the last copy of a database row. That is so if no snapshot has passed
+ * its verification, or if rows contradict the audit log.
  */
-export function needsAllPoints({ source, state }: PruningState): boolean {
-  const verdicts = state.snapshots.map(({ isVerified }) => isVerified);
-  const isFallbackVerified = verdicts.findLast((verdict) => verdict !== false) === true;
-  return source.hasRefusedRows() || (verdicts.at(-1) === false && !isFallbackVerified);
+export function needsAllPoints({ source, state: { snapshots } }: PruningState): boolean {
+  const isNoneVerified = snapshots.length > 0 && snapshots.every(({ isVerified }) => isVerified === false);
+  return source.hasRefusedRows() || isNoneVerified;
 }
 
 /**

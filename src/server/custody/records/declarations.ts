@@ -60,7 +60,7 @@ export interface DeclaredSince extends Declaration {
 /** The table of declarations. A row's ID is its `from` time, padded with zeros. */
 export const declarationTable = defineTable<DeclaredSince>({
   name: 'declaration',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

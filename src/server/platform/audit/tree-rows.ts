@@ -60,7 +60,7 @@ export interface Bundle {
  * against no account.
  */
 const common = {
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'async',
   isDeciding: false,
@@ -77,7 +77,7 @@ export const tileTable = defineTable<{ readonly hashes: string }>({ name: 'log-t
 export const bundleTable = defineTable<Bundle>({
   ...common,
   name: 'log-bundle',
-  sinceSchema: 10,
+  sinceSchema: 16,
   files: {
     of: ({ sha256 }) => [{ path: `${TILES_FOLDER}/${sha256}`, range: 'whole', isList: false, sha256 }],
   },

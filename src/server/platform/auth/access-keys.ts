@@ -39,7 +39,7 @@ export interface AccessKey extends CredentialOrigin {
 
 export const accessKeyTable = defineTable<AccessKey>({
   name: 'access-key',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: {
     kind: 'access-key-secret',
     renewal: { byOwner: 'Clients have it. Its account creates a new key, and deletes this one.' },

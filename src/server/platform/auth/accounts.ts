@@ -43,7 +43,7 @@ export interface Account {
 
 export const accountTable = defineTable<Account>({
   name: 'account',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

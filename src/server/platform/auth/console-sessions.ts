@@ -60,7 +60,7 @@ export interface ConsoleKey extends KeyRow {
 /** The links and sessions, keyed by `<account>/<hash of the key's id>`. */
 export const consoleKeyTable = defineTable<KeyRow>({
   name: 'console-key',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'never',
   isDeciding: false,

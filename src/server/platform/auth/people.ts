@@ -47,7 +47,7 @@ export interface PersonRow extends SignedInPerson {
  */
 export const personTable = defineTable<PersonRow>({
   name: 'person',
-  sinceSchema: 15,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

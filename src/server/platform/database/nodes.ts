@@ -33,7 +33,7 @@ export interface NodeRecord extends NodeFacts {
 
 /** The properties of a table that describes the running nodes, and that is excluded from backups. */
 export const ofRunningNodes = {
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'never',
   isDeciding: false,

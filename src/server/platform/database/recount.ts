@@ -25,17 +25,14 @@ import { COMPLETE, type TallyEntry } from './tally-contract.ts';
 interface LastCount {
   /** The number of the last commit in the recount's read snapshot. */
   readonly position: string;
-  /**
-   * Set once a recount has computed the tallies. It is absent if an earlier version without tallies did the
-   * recount, or if the first recount has not ended.
-   */
+  /** Set once a recount has computed the tallies. It is absent until the first recount has ended. */
   readonly hasTallies?: true;
 }
 
 /** One row about the last recount. Every restore leaves it out, so the next start counts again. */
 export const countTable = defineTable<LastCount>({
   ...untypedTable('ledger-count'),
-  sinceSchema: 12,
+  sinceSchema: 16,
   backup: 'never',
 });
 const LAST = 'last';

@@ -15,7 +15,7 @@ export const DATABASE_WAIT_MS = 5000;
  * - `conflict`: a condition of the commit does not hold.
  * - `full`: the disk or quota is exhausted.
  * - `corrupt`: the files are damaged.
- * - `earlier-schema`, `newer-schema`: the store has a schema that this version of Lockholm does not read.
+ * - `development`, `newer-schema`: the store has a schema that this version of Lockholm does not read.
  * - `pruned`: the change feed (the list of changed rows) no longer has the requested commit.
  * - `unavailable`: anything else. The change may or may not have been applied, so reread the rows.
  */
@@ -23,7 +23,7 @@ export type StoreErrorCode =
   | 'conflict'
   | 'full'
   | 'corrupt'
-  | 'earlier-schema'
+  | 'development'
   | 'newer-schema'
   | 'pruned'
   | 'unavailable';

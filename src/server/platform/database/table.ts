@@ -283,7 +283,7 @@ export const defineIndex = <Row extends object>(
 export const untypedTable = (name: TableName): Table<object> & { readonly secret: 'none' } => ({
   ...tableOf({
     name,
-    sinceSchema: 9,
+    sinceSchema: 16,
     secret: 'none',
     backup: 'sync',
     isDeciding: false,

@@ -47,7 +47,7 @@ export interface JobRecord extends JobRequest {
 /** Durable background jobs and timers. */
 export const jobTable = defineTable<JobRecord>({
   name: 'job',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   // The backup must not lose a job, because the job may be the only row that a call commits, as in a rotation
   // of the server's domain key.

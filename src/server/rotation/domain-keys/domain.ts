@@ -23,9 +23,9 @@ import type { SessionKeys } from '../../platform/auth/session.ts';
 import { isConflict, retryConflicts } from '../../platform/database/conflict.ts';
 import type { Store } from '../../platform/database/contract.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
-import { oldDataError } from '../../platform/database/old-data.ts';
 import type { ApiProcessRows, Rows } from '../../platform/database/rows-contract.ts';
 import { hasRows } from '../../platform/database/scan-all.ts';
+import { developmentSchemaError } from '../../platform/database/sqlite/migrate.ts';
 import type { Tables } from '../../platform/database/table.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
@@ -348,7 +348,7 @@ export class Domain {
       {},
     );
     if (epoch !== stored.epoch) throw alteredState(stored.epoch, epoch);
-    if (!hasRowLog) throw oldDataError('the domain state in the database');
+    if (!hasRowLog) throw developmentSchemaError('the domain state in the database');
     return {
       ...stored,
       currentKey: currentDomainKey,

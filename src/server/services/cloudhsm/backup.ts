@@ -110,7 +110,7 @@ export interface BackupRecord extends AccountRegion {
 /** Backups of HSM clusters: `<account>/<region>/<backup id>`. */
 export const hsmBackupTable = defineTable<BackupRecord>({
   name: 'hsm-backup',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   // Access or the custody report depends on these rows, so the audit log tracks their state.

@@ -208,7 +208,7 @@ export interface ClusterRecord extends AccountRegion {
 /** HSM clusters: `<account>/<region>/<cluster id>`. */
 export const clusterTable = defineTable<ClusterRecord>({
   name: 'hsm-cluster',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   // Access or the custody report depends on these rows, so the audit log tracks their state.
@@ -232,7 +232,7 @@ export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({
   sources: [
     indexSource(clusterTable, ({ value }) => value.hsms.map(({ id, address }) => [address, { hsmId: id }])),
   ],
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -16,7 +16,7 @@ import { resourceNotFound } from './errors.ts';
  */
 export const hsmLimitTable = defineTable<Record<string, never>>({
   name: 'hsm-limit',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   // Access or the custody report depends on these rows, so the audit log tracks their state.

@@ -22,7 +22,7 @@ export const blockTable = defineTable<{
   readonly time: number;
 }>({
   name: 'snapshot-block',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   // These rows need no backup, because a restore fails every unfinished upload.
   backup: 'never',

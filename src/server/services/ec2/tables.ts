@@ -124,7 +124,7 @@ export interface SnapshotRecord extends ImageRecord {
 }
 
 const common = {
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   // Access or the custody report depends on these rows, so the audit log tracks their state.
@@ -208,7 +208,7 @@ export const slotTable = defineIndex<{ readonly volumeId: string }>({
       attachment ? [[attachment.slot, { volumeId: id }]] : [],
     ),
   ],
-  sinceSchema: 9,
+  sinceSchema: 16,
 });
 
 /** Recent calls of CreateVolume and StartSnapshot. Ids are `<account>/<region>/<hash of the ClientToken>`. */

@@ -24,7 +24,7 @@ export interface AliasRecord {
 
 export const aliasTable = defineTable<AliasRecord>({
   name: 'alias',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -51,7 +51,7 @@ export const aliasesByKey = defineIndex<NamedAlias>({
       [`${id.slice(0, -name.length)}${target}/${name}`, { name }],
     ]),
   ],
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

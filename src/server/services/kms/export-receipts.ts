@@ -42,7 +42,7 @@ export interface ExportReceipt {
  */
 export const exportReceiptTable = defineTable<ExportReceipt>({
   name: 'export-receipt',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -51,7 +51,7 @@ export const proxyCredentialBinding = ({ account, region, id }: StoreName): Bind
 /** External key stores: `<account>/<region>/<store id>`. */
 export const externalStoreTable = defineTable<ExternalStoreRecord>({
   name: 'external-key-store',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: {
     kind: 'store-credential',
     renewal: { byOwner: 'The proxy issues it. Its account calls UpdateCustomKeyStore with a new one.' },
@@ -72,7 +72,7 @@ export const externalKeyTable = defineIndex<{ readonly keyId: string }>({
       place ? [[externalKeyRowId({ account, region, id: place.id }, place.xksKeyId), { keyId }]] : [],
     ),
   ],
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

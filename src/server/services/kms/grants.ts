@@ -62,7 +62,7 @@ export interface GrantRecord {
 /** Grants of keys: `<account>/<region>/<key id>/<grant id>`. */
 export const grantTable = defineTable<GrantRecord>({
   name: 'grant',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -80,7 +80,7 @@ interface GranteeRecord {
 /** The grants that a principal has on a key: `<account>/<region>/<key id>/<principal>`. */
 export const granteeTable = defineTable<GranteeRecord>({
   name: 'grant-by-grantee',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -117,7 +117,7 @@ export const grantsByRetirer = defineIndex<Record<string, never>>({
       value.retirer === undefined || value.revoked ? [] : [[retirerRowId(value, value.retirer), {}]],
     ),
   ],
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

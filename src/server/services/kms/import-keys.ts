@@ -38,7 +38,7 @@ export interface ImportKeyRow extends Wrapping {
 /** The encrypted private import keys: `<account>/<region>/<key id>/<hash of the public key>`. */
 export const importKeyTable = defineTable<ImportKeyRow>({
   name: 'import-key',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: {
     kind: 'import-key',
     renewal: { notNeeded: 'A rotation of the seal ends all import tokens, so no import uses it again.' },

@@ -86,7 +86,7 @@ export type AnyKeyStore = KeyStoreRecord | ExternalStoreRecord;
 /** CloudHSM key stores: `<account>/<region>/<store id>`. */
 export const keyStoreTable = defineTable<KeyStoreRecord>({
   name: 'key-store',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -129,7 +129,7 @@ export interface CredentialRow {
  */
 export const credentialTable = defineTable<CredentialRow>({
   name: 'store-credential',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: {
     kind: 'store-credential',
     renewal: { byOwner: 'A change interrupts the store’s keys. Its account disconnects and connects it.' },

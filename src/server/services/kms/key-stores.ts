@@ -27,7 +27,7 @@ import {
  */
 export const keyStoreGuardTable = defineTable<Record<string, never>>({
   name: 'key-store-limit',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   // These rows get the integrity protection of rows that authorization depends on.

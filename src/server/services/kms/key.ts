@@ -144,7 +144,7 @@ export type KeyRecord = KeyFacts & KeyKind;
 
 export const keyTable = defineTable<KeyRecord>({
   name: 'key',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

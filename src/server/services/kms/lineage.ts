@@ -87,7 +87,7 @@ export interface LineageRecord {
 /** Append-only lineage records of key material. */
 export const lineageTable = defineTable<LineageRecord>({
   name: 'lineage',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -28,7 +28,7 @@ export interface MaterialRow {
 /** Key material tokens: `<account>/<region>/<key id>/<material id>`. */
 export const materialTable = defineRenewedTable<MaterialRow>({
   name: 'material',
-  sinceSchema: 9,
+  sinceSchema: 16,
   // After a rotation of the seal, the server rotates only AWS managed keys. Each account rotates its other
   // keys itself.
   secret: { kind: 'key-material', renewal: 'by-server' },

@@ -103,7 +103,9 @@ export {
   MARKER_KEY,
   newMarker,
   notEmpty,
+  OtherFormatError,
   RESTORED_MARKER,
+  refuseOtherFormat,
 } from './content/bucket/marker.ts';
 export { claimTable, contentProviderTable } from './content/bucket/ownership.ts';
 export type { ContentStore } from './content/store.ts';

@@ -39,7 +39,7 @@ const bindingOf = (accessKeyId: string, { account }: ProxyName): Binding => ({
 /** Keyed by access key id. A row is inserted and deleted together with a change of its proxy. */
 export const credentialTable = defineTable<ProxyCredential>({
   name: 'xks-credential',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: {
     kind: 'access-key-secret',
     renewal: { byOwner: 'AWS has it. Its account creates a new credential, and deletes this one.' },

@@ -37,7 +37,7 @@ export const limits = { proxies: 20, keys: 250, credentials: 2 } as const;
 
 export const proxyTable = defineTable<ProxyRecord>({
   name: 'xks-proxy',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   // Access or the custody report depends on these rows, so the audit log tracks their state.

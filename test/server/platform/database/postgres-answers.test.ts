@@ -73,12 +73,7 @@ const refusals = [
     [openPostgresStore, isNewDatabase],
     /encoding UTF8/,
   ],
-  [
-    'an earlier schema',
-    withSchema(OLDEST_SCHEMA - 1),
-    [openPostgresStore, upgrade],
-    { code: 'earlier-schema' },
-  ],
+  ['an earlier schema', withSchema(OLDEST_SCHEMA - 1), [openPostgresStore, upgrade], { code: 'development' }],
   ['a later schema', withSchema(head.schema + 1), [openPostgresStore, upgrade], { code: 'newer-schema' }],
   ['no tables', { pg_tables: [] }, [upgrade], /has no tables/],
   ['no head', { is_open: [] }, [openPostgresStore], { code: 'corrupt' }],

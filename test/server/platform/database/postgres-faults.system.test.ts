@@ -22,7 +22,6 @@ import {
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import { openGateAndClearReports } from '../../../../src/server/recovery/reconciler.ts';
 import { waitFor } from '../../../support/cloudhsm.ts';
-import { lockholm } from '../../../support/command-line.ts';
 import { pauseAt } from '../../../support/faults.ts';
 import { reservePorts } from '../../../support/free-address.ts';
 import {
@@ -227,16 +226,6 @@ test('a node neither reads nor writes under another schema', async (t) => {
   await assert.rejects(reader.position(), isCode('newer-schema'));
   await assert.rejects(writer.commit({ put: [row('a')] }), isCode('newer-schema'));
   await assert.rejects(open(t, url), isCode('newer-schema'));
-});
-
-test('a database of an earlier schema is neither opened nor upgraded', async (t) => {
-  const url = await postgres.createDatabase();
-  await open(t, url);
-  await sql(url, 'UPDATE lockholm.head SET schema = 14');
-  await assert.rejects(open(t, url), isCode('earlier-schema'));
-  const { code, stderr } = await lockholm(['admin', 'upgrade', '--store', url]);
-  assert.equal(code, 1);
-  assert.match(stderr, /Lockholm 0\.5\.0/);
 });
 
 test('a commit that gets the error of a full disk reports it, and writes nothing', async (t) => {

@@ -89,7 +89,7 @@ function alter(path: string, sql: string): void {
 
 for (const [what, sql, code, message] of [
   ['of another program', 'PRAGMA application_id = 1', 'corrupt', /another program/],
-  ['of an earlier schema', `PRAGMA user_version = ${OLDEST_SCHEMA - 1}`, 'earlier-schema', /store\.db/],
+  ['of an earlier schema', `PRAGMA user_version = ${OLDEST_SCHEMA - 1}`, 'development', /store\.db/],
   [
     'of the next schema',
     `PRAGMA user_version = ${newestSchema() + 1}`,
@@ -114,8 +114,8 @@ test('a start does not check every page', async (t) => {
 test('a migration that fails or is missing stops the start', async (t) => {
   const path = await newPath(t);
   assert.throws(() => connect(path, (db) => db.exec('nonsense')), /syntax error/);
-  using _ = replaceBuiltin(fs, 'readdirSync', () => ['0015-schema.sql', '0017-later.sql']);
-  assert.throws(newestSchema, /0017-later\.sql is out of order/);
+  using _ = replaceBuiltin(fs, 'readdirSync', () => ['0016-schema.sql', '0018-later.sql']);
+  assert.throws(newestSchema, /0018-later\.sql is out of order/);
 });
 
 test('a first start that ends in its last migration can be repeated', async (t) => {

@@ -21,7 +21,7 @@ async function alteredStore(t: TestContext, objects = 100): Promise<string> {
   const folder = await temporaryFolder();
   t.after(folder.remove);
   const path = join(folder.path, 'store.db');
-  fs.copyFileSync(join(import.meta.dirname, '../../../vectors/store/schema-15.db'), path);
+  fs.copyFileSync(join(import.meta.dirname, '../../../vectors/store/schema-16.db'), path);
   fs.chmodSync(path, 0o600);
   using db = new DatabaseSync(path);
   db.exec(`

@@ -2,6 +2,7 @@
  * A cluster for the Helm chart, with PostgreSQL, TLS and a bucket, and the folder of a reader of
  * docs/deployment/kubernetes.md. Importing this file starts all that, in namespaces of the test's own.
  */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,10 +15,11 @@ import { parse, stringify } from 'yaml';
 import { read, root } from '../../../architecture/source.ts';
 import { lockholmFunction, shellBlocks } from '../../../support/documents.ts';
 import { lockholmMain } from '../../../support/environment.ts';
+import { NEXT_VERSION } from '../../../support/next-version.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres } from '../../../support/postgres.ts';
 import { requireNamespaces } from '../../../support/programs.ts';
 import { clientSettings, decrypt, encryptUnderNewKey } from './clients.ts';
-import { builtImages, earlierImage, PUSHED_IMAGE } from './images.ts';
+import { builtImages, nextImage, PUSHED_IMAGE } from './images.ts';
 import { startKubernetes } from './kubernetes.ts';
 import { enterNamespaces, MACHINE_ADDRESS } from './namespaces.ts';
 import { shell, startDaemon } from './shell.ts';
@@ -39,14 +41,14 @@ await requireNamespaces(
   'softhsm2-util',
 );
 const images = await builtImages();
-const earlier = await earlierImage(images.lockholm);
+const next = await nextImage(images.lockholm);
 await enterNamespaces();
 
 export const GUIDE = 'docs/deployment/kubernetes.md';
 export const [INSTALL = '', UPGRADE = '', RENEW = '', SIGN_IN = ''] = shellBlocks(GUIDE);
 export const HELM_INSTALL = /^helm install .*/m.exec(INSTALL)?.[0] ?? '';
 /** Kubernetes would try to pull an image with the tag `latest`. */
-export const EARLIER_IMAGE = 'localhost/earlier:0.5.0';
+export const NEXT_IMAGE = `localhost/next:${NEXT_VERSION}`;
 export const PODS = ['lockholm-0', 'lockholm-1'];
 export const folder = mkdtempSync(join(tmpdir(), 'reader-'));
 export const run = (script: string) => shell(`${lockholmFunction}\n${script}`, folder);
@@ -62,13 +64,9 @@ await run(`${NEW_CERTIFICATE} -subj /CN=authority -keyout ca.key -out ca.pem`);
 await Promise.all([issueCertificate('tls'), issueCertificate('backend')]);
 const ca = inFolder('ca.pem');
 
-await Promise.all([
-  startKubernetes([images.lockholm, images.pause, earlier]),
-  startDatabase(),
-  startBucket(),
-]);
+await Promise.all([startKubernetes([images.lockholm, images.pause, next]), startDatabase(), startBucket()]);
 await shell(`ctr --namespace k8s.io images tag localhost/lockholm:latest ${PUSHED_IMAGE} ${PUSHED_IMAGE}-next
-  ctr --namespace k8s.io images tag localhost/earlier:latest ${EARLIER_IMAGE}
+  ctr --namespace k8s.io images tag localhost/next:latest ${NEXT_IMAGE}
   kubectl label namespace default pod-security.kubernetes.io/enforce=restricted`);
 
 /** Serves db.example.com to pods, only with TLS. */

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { projectFiles, root } from '../../../architecture/source.ts';
 import { debianRoot } from '../../../support/debian.ts';
 import { shellBlocks } from '../../../support/documents.ts';
-import { earlierPackage } from '../../../support/earlier-release.ts';
+import { NEXT_VERSION } from '../../../support/next-version.ts';
 import { runInNamespaces } from './namespaces.ts';
 import { shell } from './shell.ts';
 
@@ -42,21 +42,22 @@ export async function builtImages(): Promise<Record<'lockholm' | 'postgres' | 'p
 }
 
 /**
- * Returns the path of an archive of `localhost/earlier`: the image in the archive `current`, with the package
- * of 0.5.0 in place of its own. That version's Containerfile gives the same user and variables.
+ * Returns the path of an archive of `localhost/next`: the image in the archive `current`, with the next version's
+ * number. It keeps the schema, so that pods can be rolled back.
  */
-export async function earlierImage(current: string): Promise<string> {
-  const archive = join(dirname(current), 'earlier.tar');
+export async function nextImage(current: string): Promise<string> {
+  const archive = join(dirname(current), 'next.tar');
   if (existsSync(archive)) return archive;
+  const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const script = `. '${join(import.meta.dirname, 'podman.sh')}'
     cd "$TMPDIR"
-    mkdir -p image/lockholm
-    tar -xzf '${await earlierPackage()}' --strip-components 1 -C image/lockholm
+    mkdir -p image
+    echo '${JSON.stringify({ name: manifest.name, type: manifest.type, version: NEXT_VERSION })}' > image/package.json
+    chmod 644 image/package.json
     podman load --quiet --input '${current}'
-    printf '%s\\n' 'FROM localhost/lockholm' 'COPY lockholm /opt/earlier' \\
-      'ENV PATH=/opt/earlier/bin:/usr/bin:/bin' > image/Containerfile
-    podman build --quiet --tag localhost/earlier image
-    podman save --quiet --output '${archive}.part' localhost/earlier`;
+    printf '%s\\n' 'FROM localhost/lockholm' 'COPY package.json /opt/lockholm/' > image/Containerfile
+    podman build --quiet --tag localhost/next image
+    podman save --quiet --output '${archive}.part' localhost/next`;
   assert.equal(await runInNamespaces(['bash', '-ec', script]), 0, 'The build failed.');
   renameSync(`${archive}.part`, archive);
   return archive;

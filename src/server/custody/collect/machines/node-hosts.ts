@@ -23,7 +23,7 @@ interface HostRow extends NodeHost {
 /** The table of hosts. A row's ID is a hash of all its members except `since`. */
 export const nodeHostTable = defineTable<HostRow>({
   name: 'node-host',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -37,7 +37,7 @@ import {
  */
 export const derivedTable = defineTable<object>({
   ...untypedTable('derived'),
-  sinceSchema: 10,
+  sinceSchema: 16,
   backup: 'async',
 });
 const table = derivedTable.name;

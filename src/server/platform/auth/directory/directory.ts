@@ -38,7 +38,7 @@ export const nameTable = defineIndex<NameRecord>({
     indexSource(accountTable, ({ id, value: { alias } }) => (alias ? [[`alias/${alias}`, { id }]] : [])),
   ],
   vacant: { id: null },
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

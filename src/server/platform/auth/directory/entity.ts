@@ -115,7 +115,7 @@ export const entityTable = <Kind extends EntityKind>(_kind: Kind): Table<Entitie
 /** Users, groups, roles, managed policies and other IAM entities, by unique id. */
 export const iamTable = defineTable<object>({
   name: 'iam',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

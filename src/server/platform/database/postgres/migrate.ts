@@ -6,8 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { programFolder } from '../../../../base/program-file.ts';
 import { StoreError } from '../contract.ts';
-import { oldDataError } from '../old-data.ts';
-import { isEarlierSchema, newestSchema } from '../sqlite/migrate.ts';
+import { developmentSchemaError, isDevelopmentSchema, newestSchema } from '../sqlite/migrate.ts';
 import type { PostgresAddress } from './address.ts';
 import { Database, type Queryable } from './database.ts';
 
@@ -26,10 +25,10 @@ export async function readSchema(database: Queryable): Promise<number> {
   return head?.schema ?? 0;
 }
 
-/** Like `readSchema`, but rejects with StoreError `earlier-schema` if the schema is too old to migrate. */
+/** Like `readSchema`, but rejects with StoreError `development` if a development version wrote the database. */
 async function readSupportedSchema(database: Database): Promise<number> {
   const schema = await readSchema(database);
-  if (isEarlierSchema(schema)) throw oldDataError(`database ${database.name}`);
+  if (isDevelopmentSchema(schema)) throw developmentSchemaError(`the database ${database.name}`);
   return schema;
 }
 
@@ -83,13 +82,13 @@ export async function ensureSchema(database: Database): Promise<void> {
 
 /**
  * Returns whether no server has used the database, without changing it. Rejects with StoreError if the
- * database is unreachable or unsupported.
+ * database is unreachable or unsupported, or if a development version wrote it.
  */
 export async function isNewDatabase(address: PostgresAddress): Promise<boolean> {
   const database = new Database(address);
   try {
     await requireSupportedServer(database);
-    return (await readSchema(database)) === 0;
+    return (await readSupportedSchema(database)) === 0;
   } finally {
     await database.close();
   }

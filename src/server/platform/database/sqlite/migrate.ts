@@ -2,11 +2,12 @@
  * Checks and migrates the SQLite schema. Each version is an SQL file, and `PRAGMA user_version` holds a
  * database's current version.
  */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
+import { developmentDataMessage } from '../../../../base/development-data.ts';
 import { programFolder } from '../../../../base/program-file.ts';
-import { oldDataError } from '../old-data.ts';
 import { StoreError } from '../store-errors.ts';
 
 const folder = join(programFolder, 'server/platform/database/sqlite/migrations');
@@ -15,13 +16,15 @@ const folder = join(programFolder, 'server/platform/database/sqlite/migrations')
  * 1.2.17.
  */
 const APPLICATION_ID = 0x4c6b486d;
-/**
- * The schema of the previous release, which the first migration file creates. An older database is refused.
- */
-export const OLDEST_SCHEMA = 15;
+/** The schema of the first release, which the first migration file creates. */
+export const OLDEST_SCHEMA = 16;
 
-/** Whether a schema is too old to migrate. The number 0 means a new database. */
-export const isEarlierSchema = (schema: number): boolean => schema > 0 && schema < OLDEST_SCHEMA;
+/** Whether a development version wrote this schema. The number 0 means a new database. */
+export const isDevelopmentSchema = (schema: number): boolean => schema > 0 && schema < OLDEST_SCHEMA;
+
+/** Returns StoreError `development`. `what` names the data, such as "the data folder /srv/lockholm". */
+export const developmentSchemaError = (what: string): StoreError =>
+  new StoreError('development', developmentDataMessage(what));
 
 interface Migration {
   readonly version: number;
@@ -47,7 +50,7 @@ export const pragma = (db: DatabaseSync, name: string): number =>
 export const schemaOf = (db: DatabaseSync): number => pragma(db, 'user_version');
 
 /**
- * Throws StoreError `corrupt` for another program's database, and `earlier-schema` or `newer-schema` for
+ * Throws StoreError `corrupt` for another program's database, and `development` or `newer-schema` for
  * another version's.
  */
 export function checkSchema(db: DatabaseSync, path: string): void {
@@ -60,7 +63,7 @@ export function checkSchema(db: DatabaseSync, path: string): void {
       `${path} is a database of another program; nothing was changed in it. ` +
         'If it is the right file, its header is damaged: use lockholm backup restore',
     );
-  if (isEarlierSchema(version)) throw oldDataError(`store ${path}`);
+  if (isDevelopmentSchema(version)) throw developmentSchemaError(`store ${path}`);
   if (version > newest)
     throw new StoreError(
       'newer-schema',

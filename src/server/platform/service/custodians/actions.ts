@@ -17,7 +17,7 @@ import { defineTable } from '../../database/table.ts';
  */
 export const actionTable = defineTable<ApprovedAction>({
   name: 'approved-action',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

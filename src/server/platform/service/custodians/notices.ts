@@ -36,7 +36,7 @@ export type Notice = OrderTerms & { readonly approved: number; readonly noticed:
  * and a backup must not lose them.
  */
 export const orderRecords = {
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -34,7 +34,7 @@ export interface RootRecipient {
 /** Recipients, keyed by account id. */
 export const recipientTable = defineTable<RootRecipient>({
   name: 'root-recipient',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -23,7 +23,7 @@ export interface RulesRecord {
 
 export const rulesTable = defineTable<RulesRecord>({
   name: 'custodian-rules',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -92,7 +92,7 @@ export const bindingOf = ({ account, id }: Pick<TenantMachine, 'account' | 'id'>
 /** Keyed by `<account>/<machine id>`. */
 export const tenantMachineTable = defineTable<TenantMachine>({
   name: 'hsm-machine',
-  sinceSchema: 13,
+  sinceSchema: 16,
   secret: {
     kind: 'store-credential',
     renewal: { byOwner: 'The tenant’s machine generates it, and registers a new one.' },

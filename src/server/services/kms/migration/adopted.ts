@@ -33,7 +33,7 @@ interface AdoptedRow {
  */
 export const adoptedTable = defineTable<AdoptedRow>({
   name: 'adopted-ciphertext',
-  sinceSchema: 15,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   // Authorisation does not depend on these rows: a row never changes, and is useless without its key.

@@ -36,7 +36,7 @@ interface KeyIdRow {
 /** Ids that were used: `<account>/<key id>`. A row is never deleted, and only `inherited` changes. */
 export const keyIdTable = defineTable<KeyIdRow>({
   name: 'key-id',
-  sinceSchema: 15,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -35,7 +35,7 @@ export interface S3Root {
  */
 export const s3RootTable = defineRenewedTable<S3Root>({
   name: 's3-root',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: { kind: 's3-root', renewal: 'by-server' },
   backup: 'sync',
   isDeciding: true,

@@ -119,7 +119,7 @@ export interface Rekeys {
 /** Buckets, by their name. */
 export const bucketTable = defineRenewedTable<BucketRow>({
   name: 'bucket',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: { kind: 'bucket-key', renewal: 'by-server' },
   backup: 'sync',
   isDeciding: true,
@@ -244,7 +244,7 @@ export const attributesOf = ({ headId, generation, lock }: ObjectRow): string =>
 /** The current version of each object. The row id is `<bucket>/<key>`. */
 export const objectTable = defineTable<ObjectRow>({
   name: 'object',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: {
     kind: 'data-key',
     renewal: { byOwner: 'It needs the owner’s permissions on the KMS key: lockholm key rekey.' },
@@ -269,7 +269,7 @@ export const bucketsByAccount = defineIndex<Pick<BucketRow, 'region' | 'created'
       [bucketByAccountRowId(account, id), { region, created }],
     ]),
   ],
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

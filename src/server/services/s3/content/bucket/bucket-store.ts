@@ -35,7 +35,7 @@ interface UnusedContent {
  */
 export const unusedContentTable = defineTable<UnusedContent>({
   name: 'unused-content',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'never',
   isDeciding: false,

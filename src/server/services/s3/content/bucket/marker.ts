@@ -5,6 +5,7 @@
  */
 
 import { randomUUID } from '../../../../../base/crypto/random.ts';
+import { developmentDataMessage } from '../../../../../base/development-data.ts';
 import { canonicalJson } from '../../../../../base/text/canonical-json.ts';
 import type { BucketClient } from '../../../../platform/bucket/client.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
@@ -14,6 +15,9 @@ export interface Marker {
   /** A random value that the owner replaces regularly. A clone of the server soon has a different value. */
   readonly lease: string;
 }
+
+const FORMAT = 2;
+const MAX_BYTES = 1024;
 
 export const MARKER_KEY = 'owner.json';
 /**
@@ -30,18 +34,34 @@ export const DISPUTED = 'disputed';
 export const newMarker = (): Marker => ({ owner: randomUUID(), lease: randomUUID() });
 
 export const encodeMarker = ({ owner, lease }: Marker): Buffer =>
-  Buffer.from(canonicalJson({ format: 1, lease, owner }));
+  Buffer.from(canonicalJson({ format: FORMAT, lease, owner }));
 
 /** Parses a marker. Invalid text yields an empty owner, and so counts as the marker of an unknown server. */
 export function parseMarker(text: string): Marker {
   const [, lease = '', owner = ''] =
-    /^\{"format":1,"lease":"([\w-]+)","owner":"([\w-]+)"\}$/.exec(text) ?? [];
+    /^\{"format":2,"lease":"([\w-]+)","owner":"([\w-]+)"\}$/.exec(text) ?? [];
   return { owner, lease };
 }
 
 export async function readMarker(client: BucketClient): Promise<Marker | undefined> {
-  const bytes = await client.get(MARKER_KEY, 1024);
+  const bytes = await client.get(MARKER_KEY, MAX_BYTES);
   return bytes && parseMarker(bytes.toString());
+}
+
+/** The prefix belongs to a version of Lockholm with another format. */
+export class OtherFormatError extends BucketError {}
+
+/**
+ * Rejects with OtherFormatError if the marker shows that a development version or a newer version of Lockholm uses
+ * the prefix. It only reads.
+ */
+export async function refuseOtherFormat(client: BucketClient): Promise<void> {
+  const text = (await client.get(MARKER_KEY, MAX_BYTES))?.toString() ?? '';
+  const format = Number(/^\{"format":(\d+),/.exec(text)?.[1] ?? FORMAT);
+  const what = `the object storage ${client.url}`;
+  if (format < FORMAT) throw new OtherFormatError('refused', `${developmentDataMessage(what)}.`);
+  if (format > FORMAT)
+    throw new OtherFormatError('refused', `${what} has format ${format}: use the Lockholm that wrote it.`);
 }
 
 /** Returns the error for a prefix that is already in use. */
@@ -54,6 +74,10 @@ export const notEmpty = ({ url }: BucketClient): BucketError =>
 /** Checks that the prefix is empty and that the store works. Rejects with BucketError otherwise. */
 export async function checkUnused(client: BucketClient): Promise<void> {
   // Ignore the probe object that an interrupted `checkAccess` may have left.
-  for await (const { key } of client.list()) if (!key.startsWith('probe/')) throw notEmpty(client);
+  for await (const { key } of client.list()) {
+    if (key.startsWith('probe/')) continue;
+    await refuseOtherFormat(client);
+    throw notEmpty(client);
+  }
   await client.checkAccess();
 }

@@ -40,7 +40,7 @@ export interface PrefixClaim extends Marker {
  */
 export const claimTable = defineTable<PrefixClaim>({
   name: 'content-claim',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'never',
   isDeciding: false,
@@ -56,7 +56,7 @@ export const claimTable = defineTable<PrefixClaim>({
  */
 export const contentProviderTable = defineTable<{ readonly since: number }>({
   name: 'content-provider',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -54,7 +54,7 @@ export interface AccountBlock {
 /** The account-wide Block Public Access settings. The row id is the account id. */
 export const accountBlockTable = defineTable<AccountBlock>({
   name: 'public-access-block',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

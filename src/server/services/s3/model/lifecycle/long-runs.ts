@@ -19,7 +19,7 @@ export const LONG_RUN_ROWS = 1000;
  */
 export const longRunTable = defineTable<{ readonly day: number; readonly state: string }>({
   ...untypedTable('lifecycle-run'),
-  sinceSchema: 15,
+  sinceSchema: 16,
   backup: 'never',
   onReset: 'clear',
 });

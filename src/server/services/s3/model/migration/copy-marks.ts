@@ -44,7 +44,7 @@ interface CopyMark extends Pick<SourceVersion, 'source' | 'version' | 'date'> {
  */
 export const copyMarkTable = defineTable<CopyMark>({
   name: 'copy-mark',
-  sinceSchema: 15,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'async',
   isDeciding: false,

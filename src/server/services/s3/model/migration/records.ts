@@ -14,7 +14,7 @@ import { defineTable } from '../../../../platform/database/table.ts';
 /** The migration records. The row id is `<account>/<source>/<SHA-256 of the name>`. */
 export const migrationRecordTable = defineTable<{ readonly name: string; readonly value: string }>({
   name: 'migration-record',
-  sinceSchema: 15,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
   // These rows get the integrity protection of rows that authorization depends on. If a cutover record were

@@ -35,7 +35,7 @@ export interface UploadRow {
 /** Multipart uploads in progress. The row id is `<bucket>/<key>`, U+0001, `<upload id>`. */
 export const uploadTable = defineTable<UploadRow>({
   name: 'upload',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: {
     kind: 'data-key',
     renewal: { byOwner: 'It needs the owner’s permissions on the KMS key: lockholm key rekey.' },
@@ -76,7 +76,7 @@ export interface PartRow extends CopiedFrom {
 /** The uploaded parts. The row id is `<row id of the upload>/<part number>`. */
 export const partTable = defineTable<PartRow>({
   name: 'upload-part',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: 'none',
   backup: 'async',
   isDeciding: false,

@@ -16,6 +16,7 @@ import {
   parseMarker,
   RESTORED_MARKER,
   readMarker,
+  refuseOtherFormat,
 } from '../../content/bucket/marker.ts';
 import { getClaim, type Ownership } from '../../content/bucket/ownership.ts';
 import { partTable } from '../multipart/upload-rows.ts';
@@ -79,13 +80,16 @@ export async function claimBucket(
   const found = await readMarker(bucket.client).catch((error: unknown) => {
     if (!(error instanceof BucketError)) throw error;
   });
-  if (found !== undefined && found.owner !== claim.owner)
-    throw refusal(`${claim.url} now belongs to another server. Restore a backup into an unused prefix.`);
+  if (found === undefined || found.owner === claim.owner) return;
+  await refuseOtherFormat(bucket.client);
+  throw refusal(`${claim.url} now belongs to another server. Restore a backup into an unused prefix.`);
 }
 
 async function checkOwner({ client }: ContentBucket, { owner }: Marker, hint = ''): Promise<void> {
-  if ((await readMarker(client))?.owner !== owner)
+  if ((await readMarker(client))?.owner !== owner) {
+    await refuseOtherFormat(client);
     throw refusal(`${client.url} does not have the objects of this server.${hint} ${HOW_TO_MOVE}`);
+  }
   await client.checkAccess();
 }
 

@@ -28,7 +28,7 @@ export type VersionRow = ObjectRow | MarkerRow;
 /** The noncurrent versions and the delete markers of all objects. Current versions are in `objectTable`. */
 export const versionTable = defineTable<VersionRow>({
   name: 'object-version',
-  sinceSchema: 9,
+  sinceSchema: 16,
   secret: {
     kind: 'data-key',
     renewal: { byOwner: 'It needs the owner’s permissions on the KMS key: lockholm key rekey.' },

@@ -64,7 +64,7 @@ CREATE TABLE tally (
 -- backup, backup-progress, bucket, bucket-by-account, console-key, content-claim, content-provider, copy-mark,
 -- custodian-rules, declaration, derived, domain, ended-seal, export-receipt, external-key, external-key-store, grant,
 -- grant-by-grantee, grant-by-retirer, hsm-address, hsm-backup, hsm-cluster, hsm-limit, hsm-machine, iam, iam-name,
--- import-key, job, journal-segment, key, key-id, key-store, key-store-limit, leader, ledger-count, legal-order,
+-- import-key, job, key, key-id, key-store, key-store-limit, leader, ledger-count, legal-order,
 -- lifecycle-run, lineage, log-bundle, log-tile, log-tree, material, migration-record, node, node-host, object,
 -- object-version, order-disclosed, order-item, order-notice, person, public-access-block, root-recipient, s3-root,
 -- scrub, setting, shared-settings, snapshot, snapshot-block, snapshot-share, store-credential, unsaved-key,

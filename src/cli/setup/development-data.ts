@@ -1,0 +1,63 @@
+/** Makes `lockholm init` refuse the data of a development version, before it writes the first file. */
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { SealError } from '../../keys/seal/file/error.ts';
+import { loadSeal } from '../../keys/seal/file/file.ts';
+import { refuseDevelopmentBackup } from '../../server/backup/development-backup.ts';
+import { BucketClient } from '../../server/platform/bucket/client.ts';
+import { StoreError } from '../../server/platform/database/contract.ts';
+import { refuseDevelopmentServer } from '../../server/platform/database/development-folder.ts';
+import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
+import { backupBucket } from '../../server/settings/backup.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+import { SEAL_COPY } from './recovery-folder.ts';
+
+/**
+ * Rejects if a development version wrote the data folder, the database, the backup or the object storage that
+ * the settings name. It only reads. Whatever cannot be reached passes, because the step that needs it reports
+ * the cause.
+ */
+export async function refuseDevelopmentData(settings: Settings): Promise<void> {
+  const { data, store, backup } = settings;
+  refuseDevelopmentServer(data);
+  if (backup !== null) await refuseDevelopmentBackup(backupBucket(settings) ?? backup);
+  if (store !== null) await refuseDevelopmentDatabase(store, settings);
+  if (settings.objects !== null) await refuseDevelopmentObjects(settings);
+}
+
+async function refuseDevelopmentDatabase(url: string, { storePasswordFile }: Settings): Promise<void> {
+  const { isNewDatabase } = await import('../../server/platform/database/postgres/migrate.ts');
+  await connectToStore(url, storePasswordFile, isNewDatabase).catch((error: unknown) => {
+    if (error instanceof StoreError && error.code === 'development') throw error;
+  });
+}
+
+async function refuseDevelopmentObjects(settings: Settings): Promise<void> {
+  const { contentBucketOf, OtherFormatError, refuseOtherFormat } = await import(
+    '../../server/services/s3/index.ts'
+  );
+  const bucket = contentBucketOf(settings);
+  if (bucket === undefined) return;
+  const client = new BucketClient(bucket, { attempts: 1 });
+  try {
+    await refuseOtherFormat(client);
+  } catch (error) {
+    if (error instanceof OtherFormatError) throw error;
+  } finally {
+    client.close();
+  }
+}
+
+/**
+ * Throws SealError if the copy of the seal shows that a development version wrote the recovery folder. Call it
+ * before the folder's settings are read, because this version may not know all of them.
+ */
+export function refuseDevelopmentRecoveryFolder(folder: string): void {
+  const copy = join(folder, SEAL_COPY);
+  try {
+    if (existsSync(copy)) loadSeal(copy);
+  } catch (error) {
+    if (error instanceof SealError && error.code === 'development') throw error;
+  }
+}
