@@ -5,9 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const parts = ['front', 'fast', 'slow'] as const;
 export type Part = (typeof parts)[number];
 
-/** The entry points of the API process in this release and in 0.5.0, which some tests also run. */
-const API_PROCESS_ENTRIES = ['/server/api-process/main.', '/server/front/main.'];
-
 const children = (pid: number): string => `/proc/${pid}/task/${pid}/children`;
 
 /** Why processes cannot be found here, or false. */
@@ -36,7 +33,7 @@ export function partsOf(supervisor: number): ReadonlyMap<Part, number> {
 
 function partOf(pid: number): Part | undefined {
   const words = (read(`/proc/${pid}/cmdline`) ?? '').split('\0');
-  if (words.some((word) => API_PROCESS_ENTRIES.some((entry) => word.includes(entry)))) return 'front';
+  if (words.some((word) => word.includes('/server/api-process/main.'))) return 'front';
   const engine = words.findIndex((word) => word.includes('/engine/main.'));
   const lane = engine === -1 ? undefined : words[engine + 1];
   return parts.find((part) => part === lane);

@@ -175,7 +175,11 @@ test('this version serves with a key host, a device and a tenant’s machine', a
     lockholm key create tenant --key-store vault --profile shop
     s3 $url/papers --request PUT
     lockholm audit verify --profile shop`);
-  await server.run('lockholm backup drill');
+  await server.run(`
+    lockholm admin set audit-retention-days=500
+    lockholm custody declare --pulled-copy Ann
+    lockholm backup drill`);
+  await followDoctor('recovery');
 });
 
 test('after a first start that fails, this version serves again with its HSMs, and nothing is lost', async (t) => {
@@ -236,12 +240,8 @@ test('the upgrade of the tenant’s HSM host loses nothing', async (t) => {
   await useKeyStores('upgraded');
 });
 
-test('doctor finds no problem on any machine, also after the settings are rewritten', async () => {
-  await server.run(`
-    lockholm admin set audit-retention-days=500
-    lockholm custody declare --pulled-copy Ann
-    lockholm backup drill`);
-  await followDoctor('recovery');
+test('doctor finds no problem on any machine', async () => {
+  await server.run('lockholm backup drill');
   assert.deepEqual(await notesOf(server), ['custodians']);
   assert.deepEqual(await notesOf(keyHost), []);
   assert.deepEqual(await notesOf(tenant, tenantSession), []);
