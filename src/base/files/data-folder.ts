@@ -72,8 +72,8 @@ export const hasMarkerFile = (folder: string): boolean => existsSync(join(folder
 
 /**
  * Throws DataFolderError `development` if a development version wrote the folder, which may be that of a
- * server, a node or a host. It only reads. A folder that is missing or unreadable passes, because the code that
- * uses the folder reports the cause.
+ * server, a node or a host. It only reads. A folder that is missing or unreadable passes, because the code
+ * that uses the folder reports the cause.
  */
 export function refuseDevelopmentFolder(folder: string): void {
   if (hasDevelopmentMark(folder))

@@ -76,8 +76,8 @@ export function resolveDataFolders(program: Command, find: FindData): void {
         `${data} belongs to another user, in a folder that everyone can write. If you trust it, name it with --data.`,
         EXIT_USAGE,
       );
-    // `serve` refuses with advice of its own. A folder that nobody has named is refused only where it is used,
-    // because a client command may be meant for another server.
+    // `serve` refuses with advice of its own. A folder that nobody has named is refused only where it is
+    // used, because a client command may be meant for another server.
     if (command.name() !== 'serve' && !isUnnamedFolder(data)) refuseDevelopmentFolder(data);
     command.setOptionValueWithSource('data', data, 'cli');
   });

@@ -1,10 +1,8 @@
 /** Makes `lockholm init` refuse the data of a development version, before it writes the first file. */
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { SealError } from '../../keys/seal/file/error.ts';
-import { loadSeal } from '../../keys/seal/file/file.ts';
 import { refuseDevelopmentBackup } from '../../server/backup/development-backup.ts';
+import { refuseDevelopmentSeal } from '../../server/key-host/commands.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import { StoreError } from '../../server/platform/database/contract.ts';
 import { refuseDevelopmentServer } from '../../server/platform/database/development-folder.ts';
@@ -50,14 +48,9 @@ async function refuseDevelopmentObjects(settings: Settings): Promise<void> {
 }
 
 /**
- * Throws SealError if the copy of the seal shows that a development version wrote the recovery folder. Call it
- * before the folder's settings are read, because this version may not know all of them.
+ * Throws SealError if the copy of the seal shows that a development version wrote the recovery folder. Call
+ * it before the folder's settings are read, because this version may not know all of them.
  */
 export function refuseDevelopmentRecoveryFolder(folder: string): void {
-  const copy = join(folder, SEAL_COPY);
-  try {
-    if (existsSync(copy)) loadSeal(copy);
-  } catch (error) {
-    if (error instanceof SealError && error.code === 'development') throw error;
-  }
+  refuseDevelopmentSeal(join(folder, SEAL_COPY));
 }

@@ -5,8 +5,8 @@ import { folderReader } from './repository/folder-reader.ts';
 import { refuseDevelopmentBucket, refuseDevelopmentRepository } from './repository/identity.ts';
 
 /**
- * Rejects with BackupError `development` if a development version wrote the backup in this folder or bucket. A
- * backup that cannot be read passes, because the code that uses it reports the cause.
+ * Rejects with BackupError `development` if a development version wrote the backup in this folder or bucket.
+ * A backup that cannot be read passes, because the code that uses it reports the cause.
  */
 export async function refuseDevelopmentBackup(place: string | BucketSettings): Promise<void> {
   if (typeof place === 'string') return refuseDevelopmentRepository(folderReader(place), place);

@@ -1,7 +1,7 @@
 /**
- * Runs docs/operations/upgrading.md under systemd, from this clone's package to that of the next version, which
- * migrates the schema. The server has a key host, and a key store in a hardware HSM. A second key store is on
- * the tenant's HSM host. The tests run in their order.
+ * Runs docs/operations/upgrading.md under systemd, from this clone's package to that of the next version,
+ * which migrates the schema. The server has a key host, and a key store in a hardware HSM. A second key store
+ * is on the tenant's HSM host. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';

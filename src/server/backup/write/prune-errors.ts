@@ -36,8 +36,8 @@ export function whyPruningStopped({ source, state }: PruningState): string | und
 }
 
 /**
- * Whether any old recovery point may have the last copy of a database row. That is so if no snapshot has passed
- * its verification, or if rows contradict the audit log.
+ * Whether any old recovery point may have the last copy of a database row. That is so if no snapshot has
+ * passed its verification, or if rows contradict the audit log.
  */
 export function needsAllPoints({ source, state: { snapshots } }: PruningState): boolean {
   const isNoneVerified = snapshots.length > 0 && snapshots.every(({ isVerified }) => isVerified === false);

@@ -42,8 +42,8 @@ export async function builtImages(): Promise<Record<'lockholm' | 'postgres' | 'p
 }
 
 /**
- * Returns the path of an archive of `localhost/next`: the image in the archive `current`, with the next version's
- * number. It keeps the schema, so that pods can be rolled back.
+ * Returns the path of an archive of `localhost/next`: the image in the archive `current`, with the next
+ * version's number. It keeps the schema, so that pods can be rolled back.
  */
 export async function nextImage(current: string): Promise<string> {
   const archive = join(dirname(current), 'next.tar');

@@ -25,7 +25,9 @@ export async function readSchema(database: Queryable): Promise<number> {
   return head?.schema ?? 0;
 }
 
-/** Like `readSchema`, but rejects with StoreError `development` if a development version wrote the database. */
+/**
+ * Like `readSchema`, but rejects with StoreError `development` if a development version wrote the database.
+ */
 async function readSupportedSchema(database: Database): Promise<number> {
   const schema = await readSchema(database);
   if (isDevelopmentSchema(schema)) throw developmentSchemaError(`the database ${database.name}`);

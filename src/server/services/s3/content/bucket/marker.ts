@@ -52,8 +52,8 @@ export async function readMarker(client: BucketClient): Promise<Marker | undefin
 export class OtherFormatError extends BucketError {}
 
 /**
- * Rejects with OtherFormatError if the marker shows that a development version or a newer version of Lockholm uses
- * the prefix. It only reads.
+ * Rejects with OtherFormatError if the marker shows that a development version or a newer version of Lockholm
+ * uses the prefix. It only reads.
  */
 export async function refuseOtherFormat(client: BucketClient): Promise<void> {
   const text = (await client.get(MARKER_KEY, MAX_BYTES))?.toString() ?? '';
