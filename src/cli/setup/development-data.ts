@@ -1,8 +1,8 @@
 /** Makes `lockholm init` refuse the data of a development version, before it writes the first file. */
 
 import { join } from 'node:path';
+import { refuseDevelopmentSeal } from '../../keys/seal/development-seal.ts';
 import { refuseDevelopmentBackup } from '../../server/backup/development-backup.ts';
-import { refuseDevelopmentSeal } from '../../server/key-host/commands.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import { StoreError } from '../../server/platform/database/contract.ts';
 import { refuseDevelopmentServer } from '../../server/platform/database/development-folder.ts';

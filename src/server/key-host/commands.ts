@@ -4,8 +4,6 @@
  * machine.
  */
 
-import { SealError } from '../../keys/seal/file/error.ts';
-import { loadSeal } from '../../keys/seal/file/file.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { type FindShares, requireOpenSeal } from '../../keys/seal/offline-unseal.ts';
 import { requireOpensPoint, requireSealOpens } from '../../keys/seal/restore-check.ts';
@@ -110,16 +108,4 @@ export async function readSealState(settings: Settings): Promise<SealState> {
   if (settings.keyHost === null) return new ServerSeal(settings.seal, () => settings).describe();
   const backend = await connectKeyHost(settings);
   return backend.call({ call: 'describe' }).finally(() => backend.close());
-}
-
-/**
- * Throws SealError `development` if a development version wrote the seal. A seal that is missing or unusable
- * for another reason passes.
- */
-export function refuseDevelopmentSeal(path: string): void {
-  try {
-    loadSeal(path);
-  } catch (error) {
-    if (error instanceof SealError && error.code === 'development') throw error;
-  }
 }
