@@ -72,7 +72,6 @@ const backupSettings: BackupSettings = {
 };
 
 const keyHost: KeyHostParts = {
-  flags,
   async start(given) {
     const { serveKeys } = await import('./server/key-host/serve.ts');
     return serveKeys(serverSettingsFor(given), () => serverSettingsFor(given));
@@ -81,14 +80,12 @@ const keyHost: KeyHostParts = {
 // A lockholm.yaml in the current folder may belong to a server. HSM hosts and volume hosts therefore read a
 // configuration file only if the user names it.
 const hsmHost: HsmHostParts = {
-  flags,
   inspect: async (given) =>
     (await import('./server/supervisor/serve-hsms.ts')).inspectHostFolder(readSettings(given).data),
   start: async (given, backupTarget) =>
     (await import('./server/supervisor/serve-hsms.ts')).serveHsms(readSettings(given), backupTarget),
 };
 const volumeHost: VolumeHostParts = {
-  flags,
   start: async (given) =>
     (await import('./server/supervisor/serve-volumes.ts')).serveVolumes(readSettings(given)),
 };
@@ -143,19 +140,6 @@ const commands = new Map<string, Register>([
         },
       });
     },
-  ],
-  [
-    'hsm host',
-    async (program) => (await import('./cli/commands/machine/hsm-host.ts')).registerHsmHost(program, hsmHost),
-  ],
-  [
-    'volume host',
-    async (program) =>
-      (await import('./cli/commands/machine/volume-host.ts')).registerVolumeHost(program, volumeHost),
-  ],
-  [
-    'key host',
-    async (program) => (await import('./cli/commands/machine/key-host.ts')).registerKeyHost(program, keyHost),
   ],
   ['init', async (program) => (await import('./cli/commands/init/index.ts')).registerInit(program)],
   ['status', async (program) => (await import('./cli/commands/status/index.ts')).registerStatus(program)],
@@ -237,11 +221,6 @@ const commands = new Map<string, Register>([
   [
     'seal move',
     async (program) => (await import('./cli/commands/seal/move.ts')).registerMove(program, serverSettingsFor),
-  ],
-  [
-    'key cut-off',
-    async (program) =>
-      (await import('./cli/commands/machine/cut-off.ts')).registerCutOff(program, settingsFor, true),
   ],
   ['machine', async (program) => (await import('./cli/commands/machine/index.ts')).registerMachines(program)],
   ['machine add', async (program) => (await import('./cli/commands/machine/add.ts')).registerAdd(program)],

@@ -68,15 +68,16 @@ def decrypt(what, key, sealed, aad=b"", nonce=ZERO_NONCE):
 
 def read_root_key(path):
     text = path.read_text(encoding="utf-8")
-    if text.startswith("lockholm-seal-file-v1\n"):
+    if text.startswith("lockholm-seal-file-v3\n"):
         _, encoded, check = text.split()
         root_key = b64decode(encoded)
         expected = hmac.digest(root_key, b"lockholm-seal-file-v1 check", "sha256")[:16]
         require(hmac.compare_digest(check, expected.hex()), "the seal is damaged")
         return root_key
 
+    require(text.startswith("{"), "this version of the seal is not supported")
     seal = json.loads(text)
-    require(seal["v"] == 2, "this version of the seal is not supported")
+    require(seal["v"] == 3, "this version of the seal is not supported")
     slot = next((slot for slot in seal["slots"] if slot["kind"] == "file"), None)
     require(slot, "a seal without a file slot is not supported")
     key = derive(b64decode(slot["key"]), "seal-slot", b64decode(slot["salt"]))

@@ -13,14 +13,12 @@ export interface KeyUri {
   readonly pinFile: string;
   /** Vendor-specific parameters with which the library is initialized. */
   readonly parameters: string | undefined;
-  /** Whether the hardware HSM chooses the IV for AES-GCM itself. */
-  readonly generatesIv: boolean;
 }
 
 /** The label of the seal's key, unless the URI names another. */
 export const SEAL_KEY_LABEL = 'lockholm-seal';
 
-const ATTRIBUTES = ['token', 'object', 'module-path', 'pin-source', 'x-parameters', 'x-generates-iv'];
+const ATTRIBUTES = ['token', 'object', 'module-path', 'pin-source', 'x-parameters'];
 
 /**
  * Parses a key's URI. Returns undefined if an attribute is missing, repeated or unknown. `pin-value` is
@@ -38,10 +36,10 @@ export function parseKeyUri(uri: string): KeyUri | undefined {
       return undefined;
     }
   }
-  const [token, object = SEAL_KEY_LABEL, module, source, parameters, iv] = ATTRIBUTES.map((name) =>
+  const [token, object = SEAL_KEY_LABEL, module, source, parameters] = ATTRIBUTES.map((name) =>
     found.get(name),
   );
   const pinFile = source?.replace(/^file:/, '');
   if (!token || !object || !module?.startsWith('/') || !pinFile?.startsWith('/')) return undefined;
-  return { module, token, object, pinFile, parameters, generatesIv: iv === 'true' };
+  return { module, token, object, pinFile, parameters };
 }

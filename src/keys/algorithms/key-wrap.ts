@@ -35,7 +35,7 @@ const modes = {
 type Mode = keyof typeof modes;
 
 /** The size in bytes of the single-use AES key of CKM_RSA_AES_KEY_WRAP. */
-export const TEMPORARY_KEY_SIZE = 32;
+const TEMPORARY_KEY_SIZE = 32;
 /**
  * The number of random bytes in a temporary key. 192 bits far exceed the strength of RSA-4096. The remaining
  * bytes are a marker (see `isTemporaryKey`).

@@ -2,7 +2,7 @@
  * Validates the private keys that are imported into KMS or an HSM. OpenSSL parses degenerate keys, such as
  * the EC scalar 0 or an RSA key with e = 1, which protect nothing.
  *
- * Stored keys MUST NOT be validated again: a key that an earlier version accepted has to keep working.
+ * Stored keys MUST NOT be validated again: if a later release adds a check, they have to keep working.
  */
 import { createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
 import { isScalar } from './ecdsa.ts';

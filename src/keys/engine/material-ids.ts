@@ -19,17 +19,13 @@ export function materialId(key: KeyObject, keyId: string, material: Uint8Array):
  *
  * A ciphertext contains that id, so only a server that computes the same id can decrypt it. Tests keep
  * ciphertexts and start fresh servers, so all `--dev` servers compute ids with one fixed, publicly known key.
- * The exception is material whose id under the server's own key is in `known`. It keeps that id, because
- * version 0.3.0 used the server's own key under `--dev` too.
  */
 export function materialIdIn(
   { isDev, materialIdKey }: DomainState,
   keyId: string,
   material: Uint8Array,
-  known: readonly string[] = [],
 ): string {
-  const own = materialId(materialIdKey, keyId, material);
-  return isDev && !known.includes(own) ? materialId(DEV_ID_KEY, keyId, material) : own;
+  return materialId(isDev ? DEV_ID_KEY : materialIdKey, keyId, material);
 }
 
 /**

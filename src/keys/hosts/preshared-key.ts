@@ -30,14 +30,14 @@ export const HSM_HOST: HostKind = {
   command: 'hsm-host',
   noun: 'HSM',
   mark: 'hsm-host-id',
-  version: 6,
+  version: 7,
 };
 
 export const KEY_HOST: HostKind = {
   command: 'key-host',
   noun: 'key',
   mark: 'uses.db',
-  version: 1,
+  version: 2,
 };
 
 /**

@@ -10,7 +10,7 @@ import type { Log } from '../../base/wire/process-log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 import { type Enrollments, isEnrollmentIdentity } from './enrollment.ts';
 import type { HostKind } from './preshared-key.ts';
-import { keepAlive, tlsOptionsFor } from './tls.ts';
+import { keepAlive, OTHER_VERSION, tlsOptionsFor } from './tls.ts';
 
 const HANDSHAKE_MS = 5_000;
 /** The limit on connections that have not authenticated yet. Beyond it, the oldest is closed. */
@@ -63,7 +63,8 @@ export class PskListener {
     );
     this.#listener.on('connection', (socket: Socket) => this.#admit(socket));
     this.#listener.on('tlsClientError', (error: NodeJS.ErrnoException, client) => {
-      this.#reportRefusal(error.code ?? error.message, peerAddress(client));
+      const isOtherVersion = error.code === 'ERR_SSL_NO_APPLICATION_PROTOCOL';
+      this.#reportRefusal(isOtherVersion ? OTHER_VERSION : (error.code ?? error.message), peerAddress(client));
       client.destroy();
     });
   }

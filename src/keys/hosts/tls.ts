@@ -88,11 +88,15 @@ export function connectToHost(
 
 const UNKNOWN_IDENTITY = 'ERR_SSL_SSL/TLS_ALERT_HANDSHAKE_FAILURE';
 
+/** Why a connection fails if its two ends have different versions of the messages. */
+export const OTHER_VERSION =
+  'it runs a version of Lockholm that is not compatible with this one. Run the same version on both machines';
+
 const reasonsFor = ({ noun }: HostKind): Readonly<Record<string, string>> => ({
   ERR_SSL_TLSV1_ALERT_DECRYPT_ERROR: 'it has another key',
   [UNKNOWN_IDENTITY]: `another server uses its ${noun}s`,
   ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL:
-    'it runs a version of Lockholm that is not compatible with this one',
+    OTHER_VERSION,
 });
 /** Replaces a TLS error with a description of its likely cause. */
 const explained = (error: NodeJS.ErrnoException, kind: HostKind): Error =>

@@ -18,7 +18,7 @@ export interface Device extends TokenSettings {
 }
 
 /** The settings that an entry of the file may have. */
-const KEYS = ['module', 'token', 'account', 'parameters', 'environment', 'generates-iv'];
+const KEYS = ['module', 'token', 'account', 'parameters', 'environment'];
 
 const isMap = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
@@ -50,7 +50,7 @@ const tokenOf = ({ module, token, parameters, environment = {} }: Device): strin
  * an unapproved module, but can never choose a module itself.
  */
 export const deviceDigest = (device: Device): string =>
-  hash('sha256', `${tokenOf(device)} ${device.generatesIv === true}`);
+  hash('sha256', tokenOf(device));
 
 function parseDevice(name: string, settings: unknown): Device {
   const invalid = (what: string): Error => new Error(`the device ${name} ${what}`);
@@ -59,7 +59,7 @@ function parseDevice(name: string, settings: unknown): Device {
   if (!isMap(settings)) throw invalid('needs module, token and account');
   const unknown = Object.keys(settings).find((key) => !KEYS.includes(key));
   if (unknown !== undefined) throw invalid(`has no setting "${unknown}"${didYouMean(unknown, KEYS)}`);
-  const { module, token, account, parameters, environment = {}, 'generates-iv': iv = 'false' } = settings;
+  const { module, token, account, parameters, environment = {} } = settings;
   if (typeof module !== 'string' || !isAbsolute(module)) throw invalid('needs module, an absolute path');
   if (typeof token !== 'string' || token === '') throw invalid('needs token, the label of its token');
   if (typeof account !== 'string' || parseAccountId(account) === undefined)
@@ -67,7 +67,6 @@ function parseDevice(name: string, settings: unknown): Device {
   if (parameters !== undefined && typeof parameters !== 'string') throw invalid('needs text as parameters');
   if (!isMap(environment) || Object.values(environment).some((value) => typeof value !== 'string'))
     throw invalid('needs a map of variables as environment');
-  if (iv !== 'true' && iv !== 'false') throw invalid('needs true or false as generates-iv');
   return {
     name,
     account,
@@ -75,6 +74,5 @@ function parseDevice(name: string, settings: unknown): Device {
     token,
     ...(parameters !== undefined && { parameters }),
     environment: environment as Record<string, string>,
-    generatesIv: iv === 'true',
   };
 }

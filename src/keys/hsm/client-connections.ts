@@ -38,7 +38,6 @@ import { HsmLink } from './protocol/link.ts';
 import {
   ALPN,
   FIRST_APPLICATION_CODE,
-  FORMER_ALPN,
   MAX_FRAME_BEFORE_LOGIN,
   type MessageName,
   messages,
@@ -143,7 +142,7 @@ export class ClientConnections {
     const secured = new TLSSocket(socket, {
       isServer: true,
       secureContext: context,
-      ALPNProtocols: [ALPN, FORMER_ALPN],
+      ALPNProtocols: [ALPN],
     });
     if (!this.#limit.add(secured, source)) return;
     this.#open.add(secured);

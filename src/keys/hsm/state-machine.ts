@@ -144,7 +144,9 @@ export class HsmStateMachine {
       const peers = new PeerLinks(createPeerLinkHandlers(this.#replicaHooks(start)), log);
       this.#lifecycle.begin({ start, store, audit, peers });
     } catch (error) {
-      this.#lifecycle.fail(`${(error as Error).message}. ${HOW_TO_RECOVER}`, start, facts);
+      // The store of another version is intact, so the advice to delete the HSM does not apply to it.
+      const advice = error instanceof HsmError && error.code === 'refused' ? '' : ` ${HOW_TO_RECOVER}`;
+      this.#lifecycle.fail(`${(error as Error).message}.${advice}`, start, facts);
       return;
     }
     this.#startOrRetry();

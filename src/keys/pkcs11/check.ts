@@ -5,7 +5,7 @@
  */
 
 import { randomUUID } from '../../base/crypto/random.ts';
-import type { Cipher } from './construction.ts';
+import type { Cipher } from './cipher.ts';
 import { Pkcs11Error } from './errors.ts';
 import { CANNOT_GENERATE, type Derivation, type TokenSession } from './session.ts';
 
@@ -76,7 +76,7 @@ export function checkToken(session: TokenSession, options: CheckOptions): TokenC
   }
   const sealProblem = problemOf(() => {
     if (!session.hasKey(sealLabel)) throw new Pkcs11Error('key', withoutKey(generation, sealLabel));
-    if (!session.isEarlierKey(sealLabel)) tryAll(session.tryKey(sealLabel));
+    tryAll(session.tryKey(sealLabel));
   });
   return { sealProblem, keyStoreProblem: generation, generationMs: 0, callMicroseconds, derivation };
 }

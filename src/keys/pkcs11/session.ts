@@ -3,10 +3,9 @@
  * never leave the token, and are identified by their labels.
  */
 import { CKA, CKK, CKM, CKO, type Result } from './constants.ts';
-import type { Cipher, Construction, TokenKey } from './construction.ts';
+import type { Cipher } from './cipher.ts';
 import { Pkcs11Error } from './errors.ts';
 import { type Module, wordAt, words } from './module.ts';
-import { type RunCipher, TokenGcm } from './token-gcm.ts';
 import { BLOCK_SIZE, type EncryptBlock, Xaes } from './xaes.ts';
 
 /** The handle of a key. It is valid only in the session that found or generated the key. */
@@ -22,7 +21,6 @@ export type Derivation = 'possible' | 'refused' | 'unknown';
 /** The token of a session. */
 export interface SessionToken {
   readonly module: Module;
-  readonly generatesIv: boolean;
   /**
    * Whether keys need a CKA_ID. Mozilla's NSS replaces a key that has the same id, even if the id is empty.
    */
@@ -53,12 +51,8 @@ const newKey = {
   SIGN: false,
   VERIFY: false,
 } as const;
-/**
- * The size of a new key's CKA_ID. Earlier versions used another size, by which `isEarlierKey` recognizes
- * their keys.
- */
+/** The size in bytes of a new key's CKA_ID. */
 const ID_SIZE = 20;
-const EARLIER_ID_SIZE = 16;
 /** The sizes in bytes of AES-128 and AES-192 keys, which are refused. */
 const SHORTER_KEY_SIZES = [16n, 24n];
 const PROBE = Buffer.from('lockholm/probe');
@@ -85,30 +79,20 @@ export class TokenSession {
 
   /**
    * Returns a cipher for the key, or undefined if no key has the label. Throws `key` if several keys have it,
-   * if the key was ever extractable, or if the token does not support the key's cipher construction (AES-GCM
-   * or XAES-256-GCM).
+   * if the key was ever extractable, or if the token does not offer AES-CBC.
    */
-  findKey({ label, construction }: TokenKey): Cipher | undefined {
-    const name = `${construction} ${label}`;
-    const known = this.#ciphers.get(name);
+  findKey(label: string): Cipher | undefined {
+    const known = this.#ciphers.get(label);
     if (known !== undefined) return known;
     const key = this.#find(label);
     if (key === undefined) return undefined;
-    const cipher = this.#cipherOf(key, construction);
-    this.#ciphers.set(name, cipher);
+    const cipher = this.#cipherOf(key);
+    this.#ciphers.set(label, cipher);
     return cipher;
   }
 
   hasKey(label: string): boolean {
     return this.#find(label) !== undefined;
-  }
-
-  /** Whether the key looks as if 0.4.0 or an earlier version generated it, and so has used AES-GCM. */
-  isEarlierKey(label: string): boolean {
-    const key = this.#find(label);
-    return (
-      key !== undefined && this.#token.offers('AES_GCM') && this.#read(key, 'ID')?.length === EARLIER_ID_SIZE
-    );
   }
 
   /**
@@ -137,7 +121,7 @@ export class TokenSession {
 
   /** Finds a key for XAES-256-GCM, and proves that it decrypts what it encrypts. */
   tryKey(label: string): Cipher {
-    const cipher = this.findKey({ label, construction: 'xaes-256-gcm' });
+    const cipher = this.findKey(label);
     if (cipher === undefined)
       throw new Pkcs11Error(
         'key',
@@ -242,27 +226,25 @@ export class TokenSession {
     return wordAt(count) === 0n ? undefined : wordAt(found);
   }
 
-  #cipherOf(key: KeyHandle, construction: Construction): Cipher {
-    const run: RunCipher = (...operation) => this.#run(key, ...operation);
-    this.#requireMechanism(construction === 'aes-gcm' ? 'AES_GCM' : 'AES_CBC');
-    if (construction === 'aes-gcm') return new TokenGcm(run, this.#token.generatesIv);
+  #cipherOf(key: KeyHandle): Cipher {
+    this.#requireMechanism('AES_CBC');
     const size = this.#read(key, 'VALUE_LEN');
     if (SHORTER_KEY_SIZES.some((shorter) => size?.equals(words(shorter))))
       throw new Pkcs11Error('key', 'the key has fewer than 256 bits: create an AES-256 key');
-    return new Xaes(blockCipherOf(run));
+    return new Xaes(blockCipherOf((mechanism, block) => this.#encrypt(key, mechanism, block)));
   }
 
   #requireMechanism(name: keyof typeof CKM): void {
     if (!this.#token.offers(name)) throw lacksMechanism(name);
   }
 
-  #run(key: KeyHandle, ...[direction, mechanism, input, size]: Parameters<RunCipher>): Buffer {
-    const { module } = this.#token;
-    const out = Buffer.alloc(size);
-    const written = words(size);
-    module[`C_${direction}Init`](this.#session, mechanism, key);
+  #encrypt(key: KeyHandle, mechanism: Buffer, input: Uint8Array): Buffer {
+    const { C_EncryptInit, C_Encrypt } = this.#token.module;
+    const out = Buffer.alloc(2 * BLOCK_SIZE);
+    const written = words(out.length);
+    C_EncryptInit(this.#session, mechanism, key);
     try {
-      module[`C_${direction}`](this.#session, input, BigInt(input.length), out, written);
+      C_Encrypt(this.#session, input, BigInt(input.length), out, written);
     } catch (error) {
       out.fill(0);
       throw error;
@@ -330,13 +312,13 @@ export const lacksMechanism = (name: keyof typeof CKM): Pkcs11Error =>
  * Returns a function that encrypts one AES block in the token. It uses AES-CBC with a zero IV, which is
  * equivalent, because not all tokens offer ECB.
  */
-function blockCipherOf(run: RunCipher): EncryptBlock {
+function blockCipherOf(encrypt: (mechanism: Buffer, block: Uint8Array) => Buffer): EncryptBlock {
   const iv = Buffer.alloc(BLOCK_SIZE);
   const mechanism = words(CKM.AES_CBC, iv, BLOCK_SIZE);
   return (block) => {
     // A module may have written its chaining value over the IV.
     iv.fill(0);
-    const out = run('Encrypt', mechanism, block, 2 * BLOCK_SIZE);
+    const out = encrypt(mechanism, block);
     if (out.length !== BLOCK_SIZE || out.equals(block))
       throw new Pkcs11Error('failed', 'the token does not encrypt');
     return out;

@@ -20,11 +20,6 @@ export interface TokenSettings {
   readonly parameters?: string | undefined;
   /** Variables that the module reads, such as SOFTHSM2_CONF. They are added to this process's environment. */
   readonly environment?: Readonly<Record<string, string>> | undefined;
-  /**
-   * For keys of version 0.4.0: whether the token generates its own AES-GCM IVs, overwriting the zeros that it
-   * is given.
-   */
-  readonly generatesIv?: boolean | undefined;
 }
 
 /** A token's description of itself. Software can report anything here. */
@@ -91,7 +86,6 @@ export class Pkcs11Token {
   login(pin: Uint8Array): TokenSession {
     const token = {
       module: this.#module,
-      generatesIv: this.#settings.generatesIv === true,
       needsId: this.info.manufacturer === MAKER_OF_NSS,
       offers: (mechanism: keyof typeof CKM) => this.offers(mechanism),
       restart: () => this.#restart(pin),

@@ -8,7 +8,7 @@
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../base/crypto/gcm.ts';
 import { randomBytes } from '../../base/crypto/random.ts';
-import type { Cipher } from './construction.ts';
+import type { Cipher } from './cipher.ts';
 import { Pkcs11Error } from './errors.ts';
 
 /** Returns AES-256 of one block, in a new buffer. */

@@ -90,9 +90,7 @@ async function newSlot(asked: NewSlot, { seal, keys }: OpenSeal, settings: SealS
   if (kind === 'file') return newFileSlot(keys.root);
   if (kind !== 'quorum') {
     const replaces = seal.slots.find((slot) => slot.kind === kind);
-    // Ciphertexts of removed pkcs11 slots, by which the helper recognizes a token key that has used AES-GCM.
-    const gcmSamples = seal.removed.flatMap(({ gcmSample }) => gcmSample ?? []);
-    return newProgramSlot({ kind, isOffDisk }, keys, settings, { replaces, gcmSamples });
+    return newProgramSlot({ kind, isOffDisk }, keys, settings, { replaces });
   }
   const earlier = [...seal.slots, ...seal.removed].filter((each) => each.kind === kind).length;
   const holders = Custodians.map(({ Name, Recipient }) => ({ name: Name, recipient: Recipient }));
@@ -107,7 +105,7 @@ async function newProgramSlot(
   { kind, isOffDisk }: Pick<ProgramSlot, 'kind' | 'isOffDisk'>,
   { root }: SealKeys,
   settings: SealSettings,
-  earlier: Pick<SlotInput, 'replaces' | 'gcmSamples'> = {},
+  earlier: Pick<SlotInput, 'replaces'> = {},
 ): Promise<ProgramSlot> {
   const salt = newSalt();
   const printed: Buffer[] = [];
@@ -119,9 +117,9 @@ async function newProgramSlot(
   try {
     const first = await run(earlier);
     const key = kind === 'command' ? first : first.subarray(0, SLOT_KEY_SIZE);
-    const { construction, deviceWrapped }: Partial<SlotInput> =
+    const { deviceWrapped }: Partial<SlotInput> =
       kind === 'command' ? {} : JSON.parse(first.toString('utf8', SLOT_KEY_SIZE));
-    const device = construction && deviceWrapped ? { construction, deviceWrapped } : {};
+    const device = deviceWrapped ? { deviceWrapped } : {};
     if (!isSameKey(key, await run(device)))
       throw new Error('its program printed two different keys for the same salt');
     const isFixed = kind === 'command' && isSameKey(key, await run({ salt: newSalt() }));
@@ -165,11 +163,6 @@ export const formerSlot = (slot: Slot, generation: number): SealHeader['removed'
   kind: slot.kind,
   generation,
   isOffDisk: 'isOffDisk' in slot && slot.isOffDisk,
-  ...(slot.kind === 'pkcs11' &&
-    slot.deviceWrapped !== undefined &&
-    slot.construction !== 'xaes-256-gcm' && {
-      gcmSample: { salt: slot.salt, deviceWrapped: slot.deviceWrapped },
-    }),
 });
 
 /** Returns why the slot cannot be relied on now, or undefined if it can. */

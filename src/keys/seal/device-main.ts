@@ -14,17 +14,14 @@ import { parseKeyUri } from '../../base/crypto/pkcs11-uri.ts';
 import { messageOf } from '../../base/errors.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { checkToken } from '../pkcs11/check.ts';
-import type { Construction } from '../pkcs11/construction.ts';
 import { Pkcs11Error } from '../pkcs11/errors.ts';
 import type { TokenSession } from '../pkcs11/session.ts';
 import { Pkcs11Token } from '../pkcs11/token.ts';
-import type { GcmSample } from './file/document.ts';
 import { EXIT_DENIED, SLOT_KEY_SIZE, type WrappedByDevice } from './program.ts';
 
 const [, , uri = '', marker = '', action, json = ''] = process.argv;
 const { object, pinFile, ...settings } = assertDefined(parseKeyUri(uri), 'URI');
-const slot: WrappedByDevice & { readonly gcmSamples: readonly GcmSample[] } = JSON.parse(json);
-const slotConstruction = slot.construction ?? 'aes-gcm';
+const slot: WrappedByDevice = JSON.parse(json);
 const decode = (text = ''): Buffer => Buffer.from(text, 'base64');
 
 /**
@@ -50,48 +47,25 @@ function logIn(token: Pkcs11Token): TokenSession {
 }
 
 function unwrap(session: TokenSession): Buffer | undefined {
-  const cipher = session.findKey({ label: object, construction: slotConstruction });
+  const cipher = session.findKey(object);
   return cipher?.decrypt(decode(slot.deviceWrapped), decode(slot.salt));
 }
 
 /**
- * Returns the cipher construction (AES-GCM or XAES-256-GCM) that the token's key has been used with, if any.
- * A rotation of the seal keeps that key, because the operator may have a backup of it, and would not know to
- * back up a new key.
+ * Creates and wraps the key of a new slot. A rotation of the seal keeps the token's key, because the operator
+ * may have a backup of it, and would not know to back up a new key. The token is checked unless it opens the
+ * slot that is being replaced.
  */
-function usedConstruction(token: Pkcs11Token, session: TokenSession): Construction | undefined {
-  const isOffered = token.offers(slotConstruction === 'aes-gcm' ? 'AES_GCM' : 'AES_CBC');
-  const opens = slot.deviceWrapped !== undefined && isOffered && unwrap(session)?.fill(0) !== undefined;
-  if (opens) return slotConstruction;
-  const hasUsedGcm = session.isEarlierKey(object) || slot.gcmSamples.some((each) => decrypts(session, each));
-  return hasUsedGcm ? 'aes-gcm' : undefined;
-}
-
-/**
- * Returns whether the token's key decrypts a sample from a removed AES-GCM slot. Token errors count as false:
- * samples stay in the seal permanently, and a token whose AES-GCM fails must still be able to get a slot.
- */
-function decrypts(session: TokenSession, { deviceWrapped, salt }: GcmSample): boolean {
-  try {
-    const cipher = session.findKey({ label: object, construction: 'aes-gcm' });
-    return cipher?.decrypt(decode(deviceWrapped), decode(salt))?.fill(0) !== undefined;
-  } catch (error) {
-    if (error instanceof Pkcs11Error) return false;
-    throw error;
-  }
-}
-
-function createKey(token: Pkcs11Token, session: TokenSession): Buffer {
-  const used = usedConstruction(token, session);
-  if (used === undefined) {
+function createKey(session: TokenSession): Buffer {
+  const isProven = slot.deviceWrapped !== undefined && unwrap(session)?.fill(0) !== undefined;
+  if (!isProven) {
     const { sealProblem } = checkToken(session, { sealLabel: object, measureMs: 0 });
     if (sealProblem !== '') throw new Error(sealProblem);
   }
-  const construction = used ?? 'xaes-256-gcm';
-  const cipher = session.findKey({ label: object, construction }) ?? session.generateKey(object);
+  const cipher = session.findKey(object) ?? session.generateKey(object);
   const key = session.random(SLOT_KEY_SIZE);
   const deviceWrapped = cipher.encrypt(key, decode(process.env.SEAL_SALT)).toString('base64');
-  return Buffer.concat([key, Buffer.from(JSON.stringify({ construction, deviceWrapped }))]);
+  return Buffer.concat([key, Buffer.from(JSON.stringify({ deviceWrapped }))]);
 }
 
 function unwrapKey(session: TokenSession): Buffer {
@@ -106,7 +80,7 @@ try {
   token = new Pkcs11Token(settings);
   const session = logIn(token);
   // Modules may print to standard output, so the key has a descriptor of its own.
-  writeFileSync(3, action === 'create' ? createKey(token, session) : unwrapKey(session));
+  writeFileSync(3, action === 'create' ? createKey(session) : unwrapKey(session));
 } catch (error) {
   process.stderr.write(`${messageOf(error)}\n`);
   process.exitCode ??= 1;

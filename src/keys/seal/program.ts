@@ -11,7 +11,7 @@ import { isWithin } from '../../base/files/disks.ts';
 import { hardened } from '../../base/processes/hardening.ts';
 import { programFile } from '../../base/program-file.ts';
 import { printable } from '../../base/text/printable.ts';
-import type { GcmSample, ProgramSlot } from './file/document.ts';
+import type { ProgramSlot } from './file/document.ts';
 import { SealError } from './file/error.ts';
 
 /** The settings that determine how the server unseals. */
@@ -35,30 +35,26 @@ const MAX_KEY_SIZE = 4096;
 export const EXIT_DENIED = 77;
 
 /** The key of a pkcs11 slot, wrapped by its token. */
-export type WrappedByDevice = Pick<ProgramSlot, 'salt' | 'deviceWrapped' | 'construction'>;
+export type WrappedByDevice = Pick<ProgramSlot, 'salt' | 'deviceWrapped'>;
 
 export interface SlotInput extends WrappedByDevice {
   readonly kind: ProgramSlot['kind'];
   /** For a new pkcs11 slot, the slot that it replaces. */
   readonly replaces?: WrappedByDevice | undefined;
-  /**
-   * For a new pkcs11 slot, ciphertexts of removed slots, which show whether the token's key has used AES-GCM.
-   */
-  readonly gcmSamples?: readonly GcmSample[];
 }
 
 /** The errors of programs that exited with `EXIT_DENIED`, keyed by the value of their setting. */
 const denials = new Map<string | null, SealError>();
 
 function commandOf(
-  { kind, replaces, gcmSamples = [], ...own }: SlotInput,
+  { kind, replaces, ...own }: SlotInput,
   { data, sealCommand, sealPkcs11 }: SealSettings,
 ): readonly [string, ...string[]] {
   if (kind === 'command' && sealCommand !== null) return ['/bin/sh', '-c', sealCommand];
   if (kind === 'pkcs11' && sealPkcs11 !== null) {
     const isNew = own.deviceWrapped === undefined;
-    const { salt, deviceWrapped, construction } = (isNew && replaces) || own;
-    const slot = JSON.stringify({ salt, deviceWrapped, construction, gcmSamples });
+    const { salt, deviceWrapped } = (isNew && replaces) || own;
+    const slot = JSON.stringify({ salt, deviceWrapped });
     const args = [sealPkcs11, join(data, 'seal-pin-refused'), isNew ? 'create' : 'unwrap', slot];
     return [process.execPath, ...hardened(['--no-warnings', programFile('keys/seal/device-main'), ...args])];
   }

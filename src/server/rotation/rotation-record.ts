@@ -19,9 +19,9 @@ export interface RotationRecord {
   readonly families: readonly string[];
   /**
    * When the last rotation began, in milliseconds since the epoch. Nothing was served then, so a secret that
-   * was created later has never been under an earlier seal. Version 0.3.0 did not record it.
+   * was created later has never been under an earlier seal.
    */
-  readonly time?: number;
+  readonly time: number;
 }
 
 const rotationTable = settingTable.as<RotationRecord>();

@@ -115,8 +115,7 @@ export const openLocalKeys: OpenKeyBackend = async (settings, read) => {
   if (store === null) return new LocalKeys(new ServerSeal(seal, read));
   // On a node, a changed seal is written to `next-seal`, and is discarded unless the operator installs it
   // before the next start. A node's disk can be lost, so the database must depend only on a seal that the
-  // operator has supplied. Version 0.3.0 wrote `next-seal` to the data folder, where the API process could
-  // read it.
-  for (const path of [nextSealPath(seal), join(data, 'next-seal')]) rmSync(path, { force: true });
+  // operator has supplied.
+  rmSync(nextSealPath(seal), { force: true });
   return new LocalKeys(new ServerSeal(seal, read, nextSealPath(seal)));
 };

@@ -21,7 +21,6 @@ const defineMarkLost = (hsm: Command) =>
   addTaskOptions(
     hsm
       .command('mark-lost')
-      .alias('give-up')
       .argument('<hsm-id>', 'the HSM ID (hsm-...)')
       .summary('Mark an HSM as lost, and remove it without a final backup')
       .description(

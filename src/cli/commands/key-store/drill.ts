@@ -20,7 +20,6 @@ const HEADER_ONLY =
 export function registerDrill(keyStore: Command): void {
   const command = keyStore
     .command('drill')
-    .alias('rehearse')
     .argument('<name>', 'the name of the key store, or a cluster ID')
     .summary('Run a restore drill for a key store')
     .description(

@@ -22,17 +22,12 @@ import { print, printJson } from '../../terminal/output.ts';
 import { parseTime } from '../audit/filter.ts';
 import { showUses } from './uses.ts';
 
-/**
- * Registers the command. `hidden` is true for its former name, `key cut-off`, which still works because the
- * command is used in emergencies.
- */
 export function registerCutOff(
   parent: Command,
   settingsFor: (flags: Flags) => Settings,
-  hidden = false,
 ): void {
   const command = parent
-    .command('cut-off', { hidden })
+    .command('cut-off')
     .summary('Revoke all servers’ access to this key host')
     .description(
       'Revoke all servers’ access to this key host. Run this command on the key host. It stops all use of keys by the servers, replaces their pre-shared key, and shows which keys were used.',

@@ -39,7 +39,6 @@ const define = (machine: Command) =>
     withRequestOptions(
       machine
         .command('mark-lost')
-        .alias('give-up')
         .summary('Mark a host as lost, so that it can be replaced')
         .description(
           'Mark a host as lost, so that it can be replaced. If the host comes back, the server refuses it.',

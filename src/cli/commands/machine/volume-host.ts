@@ -1,24 +1,19 @@
 /**
  * Runs a volume host: a separate machine that stores a server's EBS volumes. See docs/deployment/hosts.md.
  */
-import type { Command } from 'commander';
 import type { ServedVolumes } from '../../../server/supervisor/serve-volumes.ts';
-import { type Flags, givenFlags } from '../../program/program.ts';
+import type { Flags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';
-import { addSettingFlags, howToEnroll, type ServeFlag } from '../serve.ts';
+import { howToEnroll } from '../serve.ts';
 
 /**
  * The server functions that this command needs, which main.ts supplies. Errors of `start` are shown to the
  * user.
  */
 export interface VolumeHostParts {
-  readonly flags: readonly ServeFlag[];
   start(flags: Flags): Promise<ServedVolumes>;
 }
-
-/** The settings that the command takes as flags. */
-const KEYS = ['data', 'listen', 'volume-listen'];
 
 /** Runs a volume host until it is stopped. */
 export async function runVolumeHost({ start }: VolumeHostParts, flags: Flags): Promise<void> {
@@ -29,16 +24,4 @@ export async function runVolumeHost({ start }: VolumeHostParts, flags: Flags): P
   );
   const problem = await stopped;
   if (problem !== undefined) throw new Failure(problem);
-}
-
-/** Registers `volume host`, which the systemd units of version 0.4.0 still run. */
-export function registerVolumeHost(volume: Command, parts: VolumeHostParts): void {
-  const command = volume
-    .command('host', { hidden: true })
-    .description('The former name of serve --as volume-host');
-  addSettingFlags(
-    command,
-    parts.flags.filter(({ key }) => KEYS.includes(key)),
-  );
-  command.action((_, self) => runVolumeHost(parts, givenFlags(self)));
 }

@@ -10,7 +10,7 @@ import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { lockDataFolder } from '../../../base/files/data-lock.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
@@ -64,29 +64,26 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
       'the key host’s enrollment code, or - to read it from standard input, which is safer',
     )
     .option('--key-file <file>', 'where to store the key host’s pre-shared key (default: beside the seal)')
-    // Version 0.4.0 had these two flags instead of `--machine`.
-    .addOption(new Option('--key-host <host:port>').conflicts('machine').hideHelp())
-    .addOption(new Option('--key-host-key <file>').conflicts('keyFile').hideHelp())
     .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
     .option(
       '--yes',
       'confirm that the local seal is to be erased; without this option, the key host is only checked',
     );
-  addShareOption(command).action(async ({ machine, keyFile, config: flag, yes, ...former }, self) => {
+  addShareOption(command).action(async ({ machine, keyFile, config: flag, yes }, self) => {
     const code = machine === undefined ? undefined : parseCode(await readCodes(machine));
-    const keyHost = code?.kind === 'key-host' ? addressText(code.address) : former.keyHost;
-    if (keyHost === undefined) throw refusal('Give the code of a key host with --machine.');
+    if (code?.kind !== 'key-host') throw refusal('Give the code of a key host with --machine.');
+    const keyHost = addressText(code.address);
     const config = findSettingsFile(flag);
     if (config === undefined) throw refusal('Name the server’s configuration file with --config.');
     const before = settingsFor({ config });
     if (before.keyHost !== null) throw refusal(`${config} names a key host already.`);
-    const keyHostKey = keyFile ?? former.keyHostKey ?? join(dirname(before.seal), 'key-host-key');
+    const keyHostKey = keyFile ?? join(dirname(before.seal), 'key-host-key');
     const withoutSeal = { seal: join(before.data, 'seal'), sealCommand: '', sealPkcs11: '' };
     const settings = settingsFor({ config, keyHost, keyHostKey, ...withoutSeal });
     const site = { layout: filesBeside(resolve(config)), settings };
     const { host } = assertDefined(settings.keyHost ?? undefined, 'key host');
     using _stopped = await requireStopped(before.data);
-    if (code !== undefined) await fetchKey(code, settings.keyHostKey);
+    await fetchKey(code, settings.keyHostKey);
     await requireSameSeal(before, settings, givenShares(self));
     if (!yes) throw refusal(`The key host has this seal. To erase ${before.seal}, add --yes.`);
     await adoptKey(site);

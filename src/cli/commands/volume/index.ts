@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { registerConnect } from './connect.ts';
 import { registerRevoke } from './revoke.ts';
 
-/** Registers `lockholm volume` and its client subcommands. main.ts adds `volume host`. */
+/** Registers `lockholm volume` and its client subcommands. */
 export function registerVolume(program: Command): void {
   const volume = program
     .command('volume')

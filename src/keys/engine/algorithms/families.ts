@@ -21,11 +21,8 @@ interface Family {
   /**
    * Converts unwrapped bytes to the stored form, or returns undefined if they are not a key of this spec. The
    * caller erases input and result. Absent if the family does not support import.
-   *
-   * With `isReimport`, a private key is not validated, because an earlier version may have accepted it. The
-   * caller MUST then check that the KMS key has had exactly this material.
    */
-  import?(material: Buffer, spec: SupportedKeySpec, isReimport?: boolean): Buffer | undefined;
+  import?(material: Buffer, spec: SupportedKeySpec): Buffer | undefined;
 }
 
 export const families: Readonly<Record<SupportedFamily, Family>> = {

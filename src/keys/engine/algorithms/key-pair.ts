@@ -57,18 +57,16 @@ export const publicBytes = (key: KeyObject): Buffer => key.export({ format: 'der
 /**
  * Validates and re-encodes an imported key pair, because PKCS #8 has optional members and equal keys must get
  * the same material id. Returns undefined if the key does not parse, `fits` rejects it, or it is invalid.
- * A reimport is not validated, because an earlier version may have accepted the key.
  */
 export function importKeyPair(
   der: Buffer,
   spec: SupportedKeySpec,
-  isReimport: boolean,
   fits: (key: KeyObject, spec: SupportedKeySpec) => boolean,
 ): Buffer | undefined {
   try {
     const privateKey = parsePrivateKey(der);
     if (privateKey === undefined || !fits(privateKey, spec)) return undefined;
-    return isReimport || isValidPrivateKey(privateKey) ? privateBytes(privateKey) : undefined;
+    return isValidPrivateKey(privateKey) ? privateBytes(privateKey) : undefined;
   } catch {
     return undefined;
   }

@@ -56,8 +56,8 @@ export function slowLane(
    */
   const needState = (): DomainState => domain.state;
   /** Seals the material into a token, computes its id and fingerprint, and erases it. */
-  const sealMaterial = (binding: Binding, material: Buffer, known?: readonly string[]) => {
-    const id = materialIdIn(domain.state, binding.keyId, material, known);
+  const sealMaterial = (binding: Binding, material: Buffer) => {
+    const id = materialIdIn(domain.state, binding.keyId, material);
     const print = fingerprint(domain.state.fingerprintKey, binding.account, material);
     const token = seal(binding.kind, encodeBinding({ ...binding, materialId: id }), material);
     material.fill(0);
@@ -162,14 +162,14 @@ export function slowLane(
       const binding = readBinding(request.binding);
       const spec = newMaterialSpec(binding, 'EXTERNAL');
       const found = unwrapMaterial(domain, request, binding);
-      const material = families[spec.family].import?.(found, spec, request.existing);
+      const material = families[spec.family].import?.(found, spec);
       if (material !== found) found.fill(0);
       if (material === undefined) throw eraseAndRefuse(found, 'the material is not a key of this spec');
-      const id = materialIdIn(domain.state, binding.keyId, material, request.known);
+      const id = materialIdIn(domain.state, binding.keyId, material);
       // A reimport (`existing`) must supply material that the key has had, and any other import must not.
       if (request.known.includes(id) !== request.existing)
         throw eraseAndRefuse(material, 'the material is not the one expected');
-      return sealMaterial(binding, material, request.known);
+      return sealMaterial(binding, material);
     },
     forgetAll() {
       opened.clear();

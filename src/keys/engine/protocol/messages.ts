@@ -30,7 +30,6 @@ import {
   u32,
   u64,
 } from '../../../base/wire/codec.ts';
-import { withCounter, withSession, withUncounted } from './retired-fields.ts';
 
 const empty = struct({});
 const row = { table: text, id: text, version: u64, content: bytes } as const;
@@ -42,9 +41,7 @@ const bound = { binding: bytes, token: bytes } as const;
  */
 const forRecipient = { recipient: optional(bytes) } as const;
 
-/**
- * Declares a message. `withCounter`, `withUncounted` and `withSession` add obsolete fields for compatibility.
- */
+/** Declares a message. */
 const define = <const Code extends number, Lane extends 'fast' | 'slow' | 'both', Request, Reply>(
   code: Code,
   lane: Lane,
@@ -54,21 +51,21 @@ const define = <const Code extends number, Lane extends 'fast' | 'slow' | 'both'
 
 export const messages = {
   /** The first message on each socket pair. `epoch` is that of the domain state, or 0 while sealed. */
-  hello: define(1, 'both', empty, withSession(struct({ lane: u8, epoch: u64, sealed: flag }))),
+  hello: define(1, 'both', empty, struct({ lane: u8, epoch: u64, sealed: flag })),
 
   // Fast lane: use of keys and tokens, row authentication.
   encrypt: define(
     10,
     'fast',
     struct({ ...bound, plaintext: bytes, context: bytes }),
-    withCounter(struct({ ciphertext: bytes })),
+    struct({ ciphertext: bytes }),
   ),
   /** Decrypts a ciphertext. With `check` (a dry run), the reply has no plaintext. */
   decrypt: define(
     11,
     'fast',
-    withUncounted(struct({ ...bound, ...forRecipient, ciphertext: bytes, context: bytes, check: flag })),
-    withCounter(struct({ plaintext: secret })),
+    struct({ ...bound, ...forRecipient, ciphertext: bytes, context: bytes, check: flag }),
+    struct({ plaintext: secret }),
   ),
   /** Moves a ciphertext to another key or context. The plaintext stays in the engine. */
   reEncrypt: define(
@@ -83,14 +80,14 @@ export const messages = {
       destinationToken: bytes,
       destinationContext: bytes,
     }),
-    withCounter(withCounter(struct({ ciphertext: bytes }))),
+    struct({ ciphertext: bytes }),
   ),
   /** Generates a data key of 1 to 1,024 bytes. `plaintext` is empty unless `withPlaintext` is set. */
   generateDataKey: define(
     13,
     'fast',
     struct({ ...bound, ...forRecipient, length: u32, context: bytes, withPlaintext: flag }),
-    withCounter(struct({ plaintext: secret, ciphertext: bytes })),
+    struct({ plaintext: secret, ciphertext: bytes }),
   ),
   /** Returns 1 to 1,024 random bytes. */
   random: define(14, 'fast', struct({ ...forRecipient, length: u32 }), struct({ value: secret })),
@@ -148,12 +145,12 @@ export const messages = {
    */
   forgetAll: define(21, 'both', empty, empty),
   /** Computes the HMAC of a message of 1 to 4,096 bytes. */
-  generateMac: define(19, 'fast', struct({ ...bound, message: bytes }), withCounter(struct({ mac: bytes }))),
+  generateMac: define(19, 'fast', struct({ ...bound, message: bytes }), struct({ mac: bytes })),
   verifyMac: define(
     20,
     'fast',
     struct({ ...bound, message: bytes, mac: bytes }),
-    withCounter(struct({ valid: flag })),
+    struct({ valid: flag }),
   ),
 
   // Slow lane: use of key pairs, which can take milliseconds.
@@ -166,13 +163,13 @@ export const messages = {
     70,
     'slow',
     struct({ ...bound, algorithm: text, type: text, message: bytes }),
-    withCounter(struct({ signature: bytes })),
+    struct({ signature: bytes }),
   ),
   verify: define(
     71,
     'slow',
     struct({ ...bound, algorithm: text, type: text, message: bytes, signature: bytes }),
-    withCounter(struct({ valid: flag })),
+    struct({ valid: flag }),
   ),
   /** Returns the public key as SubjectPublicKeyInfo in DER. */
   publicKey: define(72, 'slow', struct(bound), struct({ publicKey: bytes })),
@@ -180,14 +177,14 @@ export const messages = {
     73,
     'slow',
     struct({ ...bound, algorithm: text, plaintext: bytes }),
-    withCounter(struct({ ciphertext: bytes })),
+    struct({ ciphertext: bytes }),
   ),
   /** Decrypts with an RSA key. With `check` (a dry run), the reply has no plaintext. */
   rsaDecrypt: define(
     74,
     'slow',
-    withUncounted(struct({ ...bound, ...forRecipient, algorithm: text, ciphertext: bytes, check: flag })),
-    withCounter(struct({ plaintext: secret })),
+    struct({ ...bound, ...forRecipient, algorithm: text, ciphertext: bytes, check: flag }),
+    struct({ plaintext: secret }),
   ),
   /**
    * Like `reEncrypt`, but at least one key is an RSA key. The context of an RSA key is empty. The plaintext
@@ -207,26 +204,26 @@ export const messages = {
       destinationAlgorithm: text,
       destinationContext: bytes,
     }),
-    withCounter(withCounter(struct({ ciphertext: bytes }))),
+    struct({ ciphertext: bytes }),
   ),
   /** Runs ECDH with another party's public key (SubjectPublicKeyInfo, DER), and returns the x coordinate. */
   deriveSharedSecret: define(
     76,
     'slow',
     struct({ ...bound, ...forRecipient, publicKey: bytes }),
-    withCounter(struct({ sharedSecret: secret })),
+    struct({ sharedSecret: secret }),
   ),
   encapsulate: define(
     77,
     'slow',
     struct(bound),
-    withCounter(struct({ sharedSecret: secret, ciphertext: bytes })),
+    struct({ sharedSecret: secret, ciphertext: bytes }),
   ),
   decapsulate: define(
     78,
     'slow',
     struct({ ...bound, ciphertext: bytes }),
-    withCounter(struct({ sharedSecret: secret })),
+    struct({ sharedSecret: secret }),
   ),
   /**
    * Generates a key pair for the client's own use. The private key (PKCS #8, DER) is encrypted under a
@@ -236,7 +233,7 @@ export const messages = {
     79,
     'slow',
     struct({ ...bound, ...forRecipient, keyPairSpec: text, context: bytes, withPlaintext: flag }),
-    withCounter(struct({ publicKey: bytes, plaintext: secret, ciphertext: bytes })),
+    struct({ publicKey: bytes, plaintext: secret, ciphertext: bytes }),
   ),
   /** Signs a checkpoint of the audit log (log-key.ts). The returned public key has 32 bytes. */
   signCheckpoint: define(

@@ -4,10 +4,10 @@
  */
 
 import { type Routes, routesOf } from '../../../base/wire/link.ts';
-import { constructions, toBroker } from '../../hsm/protocol/broker-messages.ts';
+import { toBroker } from '../../hsm/protocol/broker-messages.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { checkToken } from '../../pkcs11/check.ts';
-import type { Cipher } from '../../pkcs11/construction.ts';
+import type { Cipher } from '../../pkcs11/cipher.ts';
 import { Pkcs11Error } from '../../pkcs11/errors.ts';
 import { lacksMechanism, type TokenSession } from '../../pkcs11/session.ts';
 import { Pkcs11Token, type TokenSettings } from '../../pkcs11/token.ts';
@@ -67,11 +67,11 @@ export class Broker {
       },
       generateKey: ({ label }) => runInNewSession((session) => session.generateKey(label)),
       destroyKey: ({ label }) => runInNewSession((session) => session.destroyKey(label)),
-      encrypt: ({ plaintext, aad, ...key }) =>
-        run((login) => ({ sealed: this.#cipher(login, key).encrypt(plaintext, aad) })),
-      decrypt: ({ sealed, aad, ...key }) =>
+      encrypt: ({ plaintext, aad, label }) =>
+        run((login) => ({ sealed: this.#cipher(login, label).encrypt(plaintext, aad) })),
+      decrypt: ({ sealed, aad, label }) =>
         run((login) => {
-          const plaintext = this.#cipher(login, key).decrypt(sealed, aad);
+          const plaintext = this.#cipher(login, label).decrypt(sealed, aad);
           if (plaintext === undefined)
             throw new HsmError('invalid-ciphertext', 'the ciphertext does not decrypt');
           return { plaintext };
@@ -128,8 +128,7 @@ export class Broker {
     if (this.#failure !== undefined && performance.now() < this.#failure.until) throw this.#failure.error;
     this.close();
     try {
-      // A token that offers only AES-GCM can still use the keys that version 0.4.0 created.
-      if (!this.#open().offers('AES_CBC') && !this.#open().offers('AES_GCM')) throw lacksMechanism('AES_CBC');
+      if (!this.#open().offers('AES_CBC')) throw lacksMechanism('AES_CBC');
       const session = this.#open().login(Buffer.from(pin));
       this.#login = { pin, session, since: performance.now() };
       return this.#login;
@@ -140,13 +139,11 @@ export class Broker {
     }
   }
 
-  #cipher({ session, since }: Login, key: { readonly label: string; readonly construction: number }): Cipher {
-    const construction = constructions[key.construction];
-    if (construction === undefined) throw new HsmError('refused', 'the construction is not known');
-    const cipher = session.findKey({ label: key.label, construction });
+  #cipher({ session, since }: Login, label: string): Cipher {
+    const cipher = session.findKey(label);
     if (cipher !== undefined) return cipher;
     // The session may be stale, as after the token was removed and put back.
     if (performance.now() - since > REOPEN_MS) this.close();
-    throw new HsmError('device', `the token has no key ${key.label}`);
+    throw new HsmError('device', `the token has no key ${label}`);
   }
 }

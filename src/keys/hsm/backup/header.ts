@@ -16,10 +16,11 @@ import {
   u8,
   Writer,
 } from '../../../base/wire/codec.ts';
+import { requireFormatVersion } from '../files/format-version.ts';
 import { HsmError } from '../protocol/errors.ts';
 
 const MAGIC = Buffer.from('LKHSMBK1');
-const VERSION = 2;
+const VERSION = 3;
 const macLabel = kdfLabel('lockholm/hsm-backup/1', 0);
 const header = struct({
   version: u8,
@@ -50,13 +51,9 @@ export function readBackupHeader<T>(
 ): { readonly header: BackupHeader; readonly rest: T } {
   try {
     if (!blob.subarray(0, MAGIC.length).equals(MAGIC)) throw new FrameError('no backup');
+    requireCurrentVersion(blob);
     const reader = new Reader(blob, MAGIC.length);
     const signed = header.read(reader);
-    if (signed.version !== VERSION)
-      throw new HsmError(
-        'refused',
-        `this is not a backup of an HSM in a supported format (${signed.version})`,
-      );
     const mac = Buffer.from(bytes.read(reader));
     const read = { header: { ...signed, mac }, rest: rest(reader) };
     reader.end();
@@ -67,9 +64,18 @@ export function readBackupHeader<T>(
   }
 }
 
-/** Returns the header with which these bytes begin, or undefined if they are not the start of a backup. */
+/** In every version of the format, the byte after the magic is the version. */
+function requireCurrentVersion(start: Buffer): void {
+  requireFormatVersion('this HSM backup', start[MAGIC.length] ?? VERSION, VERSION);
+}
+
+/**
+ * Returns the header with which these bytes begin, or undefined if they are not the start of a backup. Throws
+ * `refused` for a backup of another version.
+ */
 export function headerOfBackup(start: Buffer): Buffer | undefined {
   if (!start.subarray(0, MAGIC.length).equals(MAGIC)) return undefined;
+  requireCurrentVersion(start);
   const reader = new Reader(start, MAGIC.length);
   const writer = new Writer();
   try {
@@ -84,7 +90,7 @@ export function headerOfBackup(start: Buffer): Buffer | undefined {
 
 /**
  * Returns the cluster id and certificate in a backup's header, without verifying them. Returns undefined if
- * the bytes are not the start of a backup.
+ * the bytes are not the start of a backup. Throws `refused` for a backup of another version.
  */
 export function originOfBackup(start: Buffer): Pick<Signed, 'clusterId' | 'clusterCertificate'> | undefined {
   const whole = headerOfBackup(start);

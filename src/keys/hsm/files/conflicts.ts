@@ -32,9 +32,9 @@ const REVOCATION_STEP = 2 ** 26;
 
 /**
  * Returns the clock of a new change. `ofObject` is the clock of the object's last change, or 0. `highest` is
- * the greatest clock that the HSM has seen. A revocation starts from `highest`, because members that run
- * version 0.5.0 give each of their changes `highest` plus 1. Throws `refused` if the clock would overflow,
- * because the record would look like tampering at the next start.
+ * the greatest clock that the HSM has seen. A revocation starts from `highest`, so that it is ordered after
+ * every change that its author has seen. Throws `refused` if the clock would overflow, because the record
+ * would look like tampering at the next start.
  */
 export function nextClock(priority: Priority, ofObject: number, highest: number): number {
   const clock = {

@@ -18,11 +18,9 @@ import {
   text,
   trailing,
   u8,
-  u32,
   u64,
   Writer,
 } from '../../../base/wire/codec.ts';
-import type { TokenKey } from '../../pkcs11/construction.ts';
 import { template } from '../protocol/attributes.ts';
 import { quorumSize } from '../protocol/values.ts';
 
@@ -41,21 +39,19 @@ const privateKey: Field<KeyObject> = {
 };
 
 /** A reference to a key that a hardware HSM (PKCS #11 token) holds under this label. */
-export interface DeviceKey extends TokenKey {
+export interface DeviceKey {
   readonly type: 'device';
+  readonly label: string;
 }
 /** The key material of an object. Certificates and data objects have none: their content is an attribute. */
 export type Material = KeyObject | DeviceKey | { readonly type: 'none' };
 
-/**
- * The types of material, which are stored by index. A key in a hardware HSM is stored with the type of its
- * cipher construction.
- */
-const materialTypes = ['public', 'secret', 'aes-gcm', 'private', 'none', 'xaes-256-gcm'] as const;
+/** The types of material, which are stored by index. Index 2 is not assigned. */
+const materialTypes = ['public', 'secret', undefined, 'private', 'none', 'device'] as const;
 
 const material: Field<Material> = {
   write(writer, key) {
-    u8.write(writer, materialTypes.indexOf(key.type === 'device' ? key.construction : key.type));
+    u8.write(writer, materialTypes.indexOf(key.type));
     if (key.type === 'none') return;
     if (key.type === 'device') return text.write(writer, key.label);
     if (key.type === 'private') return privateKey.write(writer, key);
@@ -67,8 +63,7 @@ const material: Field<Material> = {
     const type = materialTypes[u8.read(reader)];
     if (type === undefined) throw new FrameError('an unknown type of material');
     if (type === 'none') return { type };
-    if (type === 'aes-gcm' || type === 'xaes-256-gcm')
-      return { type: 'device', construction: type, label: text.read(reader) };
+    if (type === 'device') return { type, label: text.read(reader) };
     if (type === 'private') return privateKey.read(reader);
     const raw = Buffer.from(bytes.read(reader));
     const key =
@@ -133,8 +128,6 @@ export const kinds = {
   member: { number: 2, value: struct({ identity: bytes, approvedBy: text, approved: u64, receipt: bytes }) },
   /** A user, keyed by name. `version` changes with every new password (see also `hasOwnPassword`). */
   user: { number: 3, value: struct({ role: u8, salt: bytes, verifier: bytes, version: text }) },
-  /** Keyed by user name. Unused: earlier versions locked users after five wrong passwords. */
-  lock: { number: 4, value: struct({ version: text }) },
   /**
    * A key or other PKCS #11 object, keyed by handle. It is never changed, so that no concurrent change can
    * bring a deleted key back.
@@ -172,8 +165,6 @@ export const kinds = {
    * creation.
    */
   attribute: { number: 9, value: struct({ value: bytes }) },
-  /** Keyed by `<hash of key material>/<scope>/<name>` (keys/legacy-rules.ts). No longer written. */
-  restriction: { number: 10, value: struct({}) },
   /**
    * One object with id `quorum`, once a quorum of administrators was set. The quorum has had at least `size`
    * since the time `since`.
@@ -181,8 +172,6 @@ export const kinds = {
   quorum: { number: 11, value: struct({ size: quorumSize, since: u64 }) },
   /** Not replicated: one object with id `identity`, which has this HSM's own key and certificate. */
   identity: { number: 128, value: struct({ key: privateKey, certificate: text }) },
-  /** Not replicated, keyed by user name. Unused: earlier versions counted wrong passwords in it. */
-  attempts: { number: 129, value: struct({ count: u32, version: text }) },
   /** Not replicated, keyed by offset in the log: the record there may be overwritten. */
   erased: { number: 130, value: struct({}) },
   /**

@@ -43,10 +43,14 @@ export class HsmStore {
   readonly #unfinished: boolean;
   #authentic = false;
 
-  /** `audit` returns the end of the audit log, which each write stores too. */
+  /**
+   * `audit` returns the end of the audit log, which each write stores too. Throws `refused` if another
+   * version of Lockholm wrote the store, which would otherwise look like tampering.
+   */
   constructor(files: StoreFiles, audit: () => AuditHead) {
     this.files = [new StoreFile(files.log), new StoreFile(files.slotA), new StoreFile(files.slotB)];
     this.#slots = slotsOf(this.files);
+    for (const slot of this.#slots) slot.requireCurrentVersion();
     this.#audit = audit;
     const a = this.#slots[0].block;
     const b = this.#slots[1].block;

@@ -24,6 +24,7 @@ import {
 } from '../../../base/wire/codec.ts';
 import { quorumStatus } from '../protocol/values.ts';
 import type { StoreFile } from './file.ts';
+import { requireFormatVersion } from './format-version.ts';
 
 const superblock = struct({
   version: u8,
@@ -59,15 +60,14 @@ const superblock = struct({
   audit: struct({ sequence: u64, hash: text }),
   mac: bytes,
   /**
-   * A copy of the cluster's quorum setting, present once a quorum may have been set. A locked HSM shows it in
-   * its status, but no decision depends on it. Version 0.3.0 cannot parse a superblock that has it, and
-   * halts.
+   * A copy of the cluster's quorum setting, present once a quorum has been set. A locked HSM shows it in
+   * its status, but no decision depends on it.
    */
   quorum: trailing(quorumStatus),
 });
 export type Superblock = FieldType<typeof superblock>;
 
-export const SUPERBLOCK_VERSION = 1;
+export const SUPERBLOCK_VERSION = 2;
 const MAGIC = Buffer.from('LKHSMSB1');
 const BODY_AT = MAGIC.length + 4;
 const HASH_SIZE = 32;
@@ -88,6 +88,12 @@ export class SuperblockSlot {
   /** The parsed superblock, or undefined if the slot is empty or damaged. */
   get block(): Superblock | undefined {
     return readSuperblock(this.#content);
+  }
+
+  /** Throws `refused` if the slot is intact, but has another version of the format. */
+  requireCurrentVersion(): void {
+    const version = intactBody(this.#content)?.[0];
+    if (version !== undefined) requireFormatVersion('the store of this HSM', version, SUPERBLOCK_VERSION);
   }
 
   /** Whether the file still matches the content last read or written. */
@@ -111,14 +117,23 @@ export class SuperblockSlot {
   }
 }
 
-/** Parses a slot and checks its hash, but not its MAC. Returns undefined if it is empty or damaged. */
+/**
+ * Parses a slot and checks its hash, but not its MAC. Returns undefined if it is empty or damaged, or has
+ * another version.
+ */
 export function readSuperblock(slot: Buffer): Superblock | undefined {
+  const body = intactBody(slot);
+  return body && decode(body);
+}
+
+/** Returns the body of a slot whose hash is correct. In every version, its first byte is the version. */
+function intactBody(slot: Buffer): Buffer | undefined {
   if (slot.length < BODY_AT + HASH_SIZE || !slot.subarray(0, MAGIC.length).equals(MAGIC)) return undefined;
   const end = BODY_AT + slot.readUInt32BE(MAGIC.length);
   if (end + HASH_SIZE > slot.length) return undefined;
   const hash = createHash('sha256').update(slot.subarray(0, end)).digest();
   if (!hash.equals(slot.subarray(end, end + HASH_SIZE))) return undefined;
-  return decode(slot, end);
+  return slot.subarray(BODY_AT, end);
 }
 
 /** Returns the bytes as they are stored. */
@@ -152,8 +167,8 @@ function encode(block: Superblock): Buffer {
   return writer.take();
 }
 
-function decode(slot: Buffer, end: number): Superblock | undefined {
-  const reader = new Reader(slot, BODY_AT, end);
+function decode(body: Buffer): Superblock | undefined {
+  const reader = new Reader(body);
   try {
     const block = superblock.read(reader);
     reader.end();

@@ -265,10 +265,6 @@ export class Vault {
   #write(made: Change): void {
     // Read the value first: a record that cannot be read would look like tampering at the next start.
     const value = readValue(made);
-    // Version 0.3.0 would mistake this record for tampering, and might erase the HSM. So first add a field to
-    // both copies of the store's header that makes that version halt before it reads the log.
-    if (made.kind === kinds.quorum.number)
-      this.store.update({ quorum: this.store.facts?.quorum ?? { size: 1, since: 0, givenPasswords: 0 } });
     const encoded = encodeChange(made);
     const ref = this.store.append(encoded);
     encoded.fill(0);

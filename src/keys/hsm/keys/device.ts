@@ -12,7 +12,7 @@ import { AdaptiveQueue } from '../../../base/scheduling/adaptive-queue.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import type { FieldType } from '../../../base/wire/codec.ts';
 import type { DeviceKey } from '../files/objects.ts';
-import { CALL_MS, constructions, toBroker } from '../protocol/broker-messages.ts';
+import { CALL_MS, toBroker } from '../protocol/broker-messages.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { HsmLink } from '../protocol/link.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
@@ -43,8 +43,6 @@ const PROBE_MS = 2_000;
  * a loop.
  */
 const RETRY_MS = 500;
-/** A prefix for the plaintext and the associated data. With AES-GCM in the token, neither may be empty. */
-const headers = { 'aes-gcm': Buffer.from([0, 0, 0, 1]), 'xaes-256-gcm': Buffer.alloc(0) } as const;
 const NO_PIN = 'it has no valid PIN. An administrator enters it with: lockholm hsm device login';
 
 /**
@@ -134,10 +132,10 @@ export class DeviceClient {
   }
 
   /** Resolves with nonce || ciphertext || tag. Copies the plaintext before it returns. */
-  async encrypt(key: DeviceKey, text: Uint8Array, aad: Uint8Array): Promise<Uint8Array> {
-    const plaintext = withHeader(key, text);
+  async encrypt({ label }: DeviceKey, text: Uint8Array, aad: Uint8Array): Promise<Uint8Array> {
+    const plaintext = Buffer.from(text);
     try {
-      return (await this.#call('encrypt', { ...nameOf(key), plaintext, aad: withHeader(key, aad) })).sealed;
+      return (await this.#call('encrypt', { label, plaintext, aad })).sealed;
     } finally {
       plaintext.fill(0);
     }
@@ -147,9 +145,8 @@ export class DeviceClient {
    * Reverses `encrypt`. The caller erases the result. Rejects with `invalid-ciphertext` if authentication
    * fails.
    */
-  async decrypt(key: DeviceKey, sealed: Uint8Array, aad: Uint8Array): Promise<Uint8Array> {
-    const { plaintext } = await this.#call('decrypt', { ...nameOf(key), sealed, aad: withHeader(key, aad) });
-    return plaintext.subarray(headers[key.construction].length);
+  async decrypt({ label }: DeviceKey, sealed: Uint8Array, aad: Uint8Array): Promise<Uint8Array> {
+    return (await this.#call('decrypt', { label, sealed, aad })).plaintext;
   }
 
   async random(length: number): Promise<Uint8Array> {
@@ -171,7 +168,7 @@ export class DeviceClient {
       this.#call('destroyKey', { label }).catch(() => undefined);
       throw error;
     }
-    return { type: 'device', label, construction: 'xaes-256-gcm' };
+    return { type: 'device', label };
   }
 
   /**
@@ -293,11 +290,3 @@ export class DeviceClient {
 }
 
 const droppedKeys = (): HsmError => new HsmError('state', 'the HSM has dropped its keys');
-
-const nameOf = ({ label, construction }: DeviceKey) => ({
-  label,
-  construction: constructions.indexOf(construction),
-});
-
-const withHeader = ({ construction }: DeviceKey, data: Uint8Array): Buffer =>
-  Buffer.concat([headers[construction], data]);

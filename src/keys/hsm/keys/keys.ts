@@ -25,7 +25,6 @@ import {
 } from '../protocol/values.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import type { Session } from '../users/sessions.ts';
-import { convertedTemplate } from './legacy-rules.ts';
 
 const HANDLE_SIZE = 8;
 const LINEAGE_SIZE = 16;
@@ -218,9 +217,7 @@ export class Keys {
       const found = this.#hsm.vault.get('attribute', `${handle}/${type}`);
       return found === undefined ? [] : { type, value: found.value };
     });
-    const declared = objectOf(handle, key, fromTemplate(changed));
-    const converted = convertedTemplate(this.#hsm.vault, declared);
-    const object = { ...declared, attributes: new Map([...declared.attributes, ...converted]) };
+    const object = objectOf(handle, key, fromTemplate(changed));
     this.#resolved.set(key, object);
     return object;
   }

@@ -8,7 +8,6 @@
 
 import { createHash, type KeyObject } from 'node:crypto';
 import { isTemporaryKey } from '../../algorithms/key-wrap.ts';
-import { CKM } from '../../pkcs11/constants.ts';
 import type { Key } from '../files/objects.ts';
 import { type Attributes, isSet, matches, nested, toTemplate } from '../objects/attributes.ts';
 import { cipherFor } from '../objects/ciphers.ts';
@@ -27,13 +26,10 @@ import { showKey, showRecipient } from '../quorum/actions.ts';
 import type { Approval, Attempt } from '../quorum/quorum.ts';
 import type { Session } from '../users/sessions.ts';
 import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
-import { isLegacyRsaAesPrefix, mayBeEarlierTemporaryKey } from './legacy-rules.ts';
 
 type HowExported = Pick<ExportStatement, 'mechanism' | 'wrappingHandle' | 'wrappingKey' | 'wrapped'>;
 
 const MAX_WRAPPED = 8192;
-const EARLIER_PAIR =
-  'an earlier version used this key pair for RSA-AES key wrap, so OAEP cannot carry a key of 32 bytes under it: use RSA-AES, or another pair';
 const sha256 = (data: Uint8Array | string): string => createHash('sha256').update(data).digest('hex');
 
 /** Turns the record of a new key into an object with a new handle. */
@@ -120,15 +116,6 @@ export async function wrap(
     throw new HsmError('not-wrappable', 'the key does not match CKA_WRAP_TEMPLATE of the wrapping key');
   const cipher = cipherFor(permitted, mechanism, 'WRAP');
   const key = inSoftware(object);
-  // Refuse to wrap if the private half of the wrapping key would refuse to unwrap the result, now or after an
-  // administrator marks the pair as trusted.
-  const mayRefuse = (half: HsmObject) =>
-    hasSecret(half) && (half.neverExtractable || imposesAttributes(parts, half));
-  if (
-    isEarlierOaepRisk(parts, wrapping, mechanism, key) &&
-    parts.keys.withMaterial(permitted.key).some(mayRefuse)
-  )
-    throw new HsmError('not-wrappable', EARLIER_PAIR);
   const { vault } = parts.hsm;
   const name = cipher.name ?? '';
   const describe = (): Attempt => ({
@@ -226,34 +213,16 @@ async function recordExport(
 
 /** Decrypts a wrapped key, and parses it with `parse`. Throws `wrapped-key` if either fails. */
 export function unwrap(
-  parts: Hsm,
   wrapping: HsmObject,
   mechanism: Mechanism,
   wrapped: Uint8Array,
   parse: (bytes: Buffer) => KeyObject | undefined,
 ): KeyObject {
   const cipher = cipherFor(permit(wrapping, 'UNWRAP', mechanism), mechanism, 'UNWRAP');
-  const isAcceptable = wrapped.length <= MAX_WRAPPED && !isLegacyRsaAesPrefix(parts.hsm.vault, wrapped);
-  const bytes = isAcceptable ? cipher.decrypt(wrapped) : undefined;
+  const bytes = wrapped.length <= MAX_WRAPPED ? cipher.decrypt(wrapped) : undefined;
   const material = bytes && !isTemporaryKey(bytes) ? parse(bytes) : undefined;
   bytes?.fill(0);
   if (material === undefined)
     throw new HsmError('wrapped-key', 'the wrapped key does not unwrap to a key of this type');
-  if (isEarlierOaepRisk(parts, wrapping, mechanism, material) && imposesAttributes(parts, wrapping))
-    throw new HsmError('wrapped-key', EARLIER_PAIR);
   return material;
 }
-
-/**
- * Whether this use of RSA-OAEP might expose the temporary AES key of an RSA-AES blob that an earlier version
- * made under this key pair (legacy-rules.ts).
- */
-const isEarlierOaepRisk = ({ hsm }: Hsm, half: HsmObject, { type }: Mechanism, key: KeyObject): boolean =>
-  type === CKM.RSA_PKCS_OAEP && mayBeEarlierTemporaryKey(hsm.vault, inSoftware(half), key);
-
-/**
- * Whether the unwrapping key restricts the keys that it unwraps. If it does not, the user can unwrap a whole
- * RSA-AES blob as a readable key anyway, and gains nothing by splitting the blob.
- */
-const imposesAttributes = ({ keys }: Hsm, unwrapping: HsmObject): boolean =>
-  nested(unwrapping.attributes, 'UNWRAP_TEMPLATE').size > 0 || keys.wasEverTrusted(unwrapping);

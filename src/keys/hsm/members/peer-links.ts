@@ -14,7 +14,6 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { repeat } from '../../../base/scheduling/repeat.ts';
 import { routesOf } from '../../../base/wire/link.ts';
 import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
 import type { Change } from '../files/vault.ts';
@@ -24,7 +23,6 @@ import { HsmLink } from '../protocol/link.ts';
 import {
   CHANGE_OVERHEAD,
   CHANGES_MAX,
-  OLDEST_PEER_VERSION,
   PEER_VERSION,
   peerMessages,
 } from '../protocol/peer-messages.ts';
@@ -40,8 +38,6 @@ const CATCH_UP_MS = 10_000;
  * instead of giving up on this HSM too.
  */
 const DEADLINE_MS = 8_000;
-/** How often a member that does not forward changes is asked for them. */
-const POLL_MS = 2_000;
 
 /** The sequence number of the last stored change from each originating HSM. */
 export type ReplicationPositions = readonly { readonly origin: string; readonly sequence: number }[];
@@ -115,9 +111,8 @@ interface Peer extends Sender {
    */
   sentAll: boolean;
   gotAll: boolean;
-  /** Resolves with the next `caughtUp` of the other end. */
-  catchUp: PromiseWithResolvers<void>;
-  stopPolling?: () => void;
+  /** Resolves when the other end has sent `caughtUp`. */
+  readonly catchUp: PromiseWithResolvers<void>;
 }
 
 /** Maintains one mutually authenticated TLS link to each member, and replicates changes over it. */
@@ -227,7 +222,7 @@ export class PeerLinks {
         }
         this.#check(request, hsmId);
         const held = new Map(request.held.map(({ origin, sequence }) => [origin, sequence]));
-        setImmediate(() => this.#follow(peer, held, request.version));
+        setImmediate(() => this.#follow(peer, held));
         return {};
       },
       changes: async ({ changes }) => {
@@ -290,7 +285,7 @@ export class PeerLinks {
     hello: { version: number; clusterId: string; hsmId: string; held: ReplicationPositions },
     hsmId: string,
   ): void {
-    if (hello.version < OLDEST_PEER_VERSION)
+    if (hello.version < PEER_VERSION)
       throw new HsmError('refused', `version ${hello.version} of the member protocol is not supported`);
     if (hello.clusterId !== this.#handlers.clusterId || hello.hsmId !== hsmId)
       throw new HsmError('refused', 'the peer is not the expected HSM');
@@ -329,7 +324,7 @@ export class PeerLinks {
   }
 
   /** Starts replicating to a peer. Changes are sent in order: first the missing ones, then new ones. */
-  #follow(peer: Peer, held: ReadonlyMap<string, number>, version: number): void {
+  #follow(peer: Peer, held: ReadonlyMap<string, number>): void {
     if (!this.#handlers.joining() && !this.#handlers.isApproved(peer)) {
       peer.link.close();
       return;
@@ -344,8 +339,7 @@ export class PeerLinks {
       .then(async () => {
         peer.sentAll = true;
         await peer.catchUp.promise;
-        if (version === OLDEST_PEER_VERSION) this.#poll(peer);
-        else await this.#compare(peer);
+        await this.#compare(peer);
       })
       .catch((error: Error) => peer.link.close(error));
   }
@@ -360,23 +354,6 @@ export class PeerLinks {
     if (isSame) return;
     for (const batch of batches(notMadeBy(peer, this.#handlers.changesMissingFrom(new Map()))))
       if (this.#handlers.isApproved(peer)) await peer.link.call('changes', { changes: batch }, CATCH_UP_MS);
-  }
-
-  /**
-   * Asks a member that runs version 0.5.0, and so does not forward changes, for the changes that it has
-   * received from others, one request at a time.
-   */
-  #poll(peer: Peer): void {
-    if (peer.link.closed) return;
-    let isWaiting = false;
-    peer.stopPolling ??= repeat(POLL_MS, async () => {
-      if (isWaiting) return;
-      isWaiting = true;
-      peer.catchUp = Promise.withResolvers();
-      this.#meet(peer);
-      await peer.catchUp.promise;
-      isWaiting = false;
-    });
   }
 
   /** Sends changes in batches that fit into frames. Each is due `batchMs` after the one before it. */
@@ -394,7 +371,6 @@ export class PeerLinks {
   }
 
   #lost(hsmId: string, peer: Peer): void {
-    peer.stopPolling?.();
     this.#handlers.gone(peer);
     if (this.#peers.get(hsmId) !== peer) return;
     this.#peers.delete(hsmId);

@@ -10,7 +10,6 @@ import { recipientKey } from '../../../base/crypto/public-key.ts';
 import { CKA } from '../../pkcs11/constants.ts';
 import type { Material } from '../files/objects.ts';
 import { isShareable, isStored, keyOf, type NewKey, newHandle, receiptPrefix } from '../keys/keys.ts';
-import { hasLostRule } from '../keys/legacy-rules.ts';
 import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
 import { addObjects, newObject, statedKey, unwrap, wrap } from '../keys/transfers.ts';
 import { isSet, nested } from '../objects/attributes.ts';
@@ -98,10 +97,7 @@ export function keyOperations(parts: Hsm): Operations<Names> {
 
     describeProtection({ handle }, session) {
       const key = keys.visible(handle, session);
-      return {
-        protection: keyProtections.indexOf(keys.protectionOf(key)),
-        hasLostRule: hasLostRule(vault, key),
-      };
+      return { protection: keyProtections.indexOf(keys.protectionOf(key)) };
     },
 
     async deleteKey({ handle }, session) {

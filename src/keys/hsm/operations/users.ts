@@ -49,8 +49,8 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
 
   /**
    * Throws `busy` unless the user still has this password version. A deletion or reset can lose against a
-   * concurrent change by another administrator, or against a change on a member that runs 0.5.0. A connected
-   * member sends its changes before it acknowledges this one, so the winner is known after the commit.
+   * concurrent change by another administrator. A connected member sends its changes before it acknowledges
+   * this one, so the winner is known after the commit.
    */
   const requireStillAt = (user: string, version: string | undefined): void => {
     if (vault.get('user', user)?.version !== version)

@@ -5,18 +5,14 @@
  */
 import { bytes, flag, list, struct, text, u8, u32 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
-import type { Construction } from '../../pkcs11/construction.ts';
 
 /**
  * The time after which an unfinished call counts as a failure of the hardware. Even with the time in the
  * queue, it is shorter than the timeout of custom key stores, so that they receive the reason.
  */
 export const CALL_MS = 7_000;
-/** The cipher constructions. Messages identify one by its index. */
-export const constructions: readonly Construction[] = ['xaes-256-gcm', 'aes-gcm'];
 
 const named = { label: text } as const;
-const key = { ...named, construction: u8 } as const;
 
 export const toBroker = {
   /** The token's description, and the mechanisms that it lacks. Only this message needs no login. */
@@ -34,10 +30,10 @@ export const toBroker = {
   generateKey: define(3, struct(named), empty),
   /** Succeeds if the token is present and does not have the key. */
   destroyKey: define(4, struct(named), empty),
-  /** `sealed`: nonce, ciphertext and tag. With AES-GCM, neither input may be empty. */
-  encrypt: define(5, struct({ ...key, plaintext: bytes, aad: bytes }), struct({ sealed: bytes })),
+  /** `sealed`: nonce, ciphertext and tag. */
+  encrypt: define(5, struct({ ...named, plaintext: bytes, aad: bytes }), struct({ sealed: bytes })),
   /** Fails as `invalid-ciphertext` if the message does not authenticate. */
-  decrypt: define(6, struct({ ...key, sealed: bytes, aad: bytes }), struct({ plaintext: bytes })),
+  decrypt: define(6, struct({ ...named, sealed: bytes, aad: bytes }), struct({ plaintext: bytes })),
   /** Returns random bytes. The field is named `plaintext` so that the link erases it after sending. */
   random: define(7, struct({ length: u32 }), struct({ plaintext: bytes })),
   /** Fails unless the token is present and the session works. */

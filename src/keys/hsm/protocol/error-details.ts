@@ -1,7 +1,7 @@
 /**
  * The details of HSM errors, which are finer than their codes.
  *
- * The protocol carries only a code and a message, and released clients recognize some refusals by their
+ * The protocol carries only a code and a message, and clients recognize some refusals by their
  * message. The texts in this file are therefore part of the protocol, and MUST NOT change.
  * `test/vectors/hsm-texts.json` pins them. `detailOfRefusal` is the only function that reads them.
  */

@@ -18,12 +18,7 @@ import { pendingRequest, quorumDescription, REQUESTS_PAGE } from './quorum.ts';
 import { keyInfo, memberInfo, userInfo } from './values.ts';
 
 /** The ALPN name of this protocol within TLS (RFC 7301). */
-export const ALPN = 'lockholm-hsm/2';
-/**
- * An HSM also accepts this name, because the CLI of version 0.5.0 offers only this name when it reads an
- * HSM's identity.
- */
-export const FORMER_ALPN = 'lockholm-hsm/1';
+export const ALPN = 'lockholm-hsm/3';
 
 export type Who = 'anyone' | 'user' | 'admin' | 'crypto-user';
 export type When = 'any' | 'locked' | 'initialized' | 'active';
@@ -253,16 +248,13 @@ export const messages = {
    * Receipts of all exports of the key, oldest first. They stay after its deletion, until a quota needs room.
    */
   listExports: define(39, 'crypto-user', 'active', struct(handle), struct({ receipts: list(bytes) })),
-  /**
-   * Returns an index into `keyProtections`. `hasLostRule` is true if a restriction from an earlier version
-   * may no longer protect the key (keys/legacy-rules.ts).
-   */
+  /** Returns an index into `keyProtections`. */
   describeProtection: define(
     40,
     'crypto-user',
     'active',
     struct(handle),
-    struct({ protection: u8, hasLostRule: flag }),
+    struct({ protection: u8 }),
   ),
 
   // Operations on keys with usage `data`. The HSM generates a random 12-byte IV.

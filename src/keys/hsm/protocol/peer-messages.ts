@@ -26,18 +26,13 @@ export const change = {
   content: bytes,
 } as const;
 
-/** The newest version of this protocol. */
-export const PEER_VERSION = 3;
-/**
- * The protocol version of Lockholm 0.5.0, which neither forwards the changes of other members nor supports
- * `compare`. A member with a lower version is refused.
- */
-export const OLDEST_PEER_VERSION = 2;
+/** The version of this protocol. A member with a lower version is refused. */
+export const PEER_VERSION = 4;
 
 export const peerMessages = {
   /**
-   * The first message from each end. Its encoding is the same in every version. The recipient answers each
-   * `meet`, including a repeated one, with the missing changes and `caughtUp`.
+   * The first message from each end. Its encoding is the same in every version. The recipient answers it
+   * with the missing changes and `caughtUp`.
    * - `version`: the newest version that the sender supports. Both ends use the lower of the two.
    * - `held`: the last change that the sender has stored from each HSM. If the recipient lacks some of its
    *   own changes, it was rolled back, and halts.
@@ -69,7 +64,7 @@ export const peerMessages = {
    * `exclusively`).
    */
   isExclusive: define(4, empty, struct({ isExclusive: flag })),
-  /** Whether the other end has this digest of all objects (files/vault.ts, `digest`). Since version 3. */
+  /** Whether the other end has this digest of all objects (files/vault.ts, `digest`). */
   compare: define(5, struct({ digest: bytes }), struct({ isSame: flag })),
 } as const;
 

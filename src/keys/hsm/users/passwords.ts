@@ -36,8 +36,8 @@ export const noPassword = (): Verifier => ({
 });
 
 /**
- * Checks a random password without scrypt. Earlier versions used scrypt for random passwords too, so
- * `isPassword` must be tried if this returns false.
+ * Checks a random password without scrypt. It returns false for a password of any other length, which
+ * `isPassword` checks.
  */
 export const isRandomPassword = (password: string, { salt, verifier }: Verifier): boolean =>
   password.length === RANDOM_LENGTH && timingSafeEqual(hashOnce(password, salt), verifier);

@@ -1,6 +1,6 @@
 /**
- * The format and cryptography of a version 2 seal, the JSON file that protects the root key
- * (docs/internals/formats/seal-file.md, "Version 2").
+ * The format and cryptography of a seal with slots, the JSON file that protects the root key
+ * (docs/internals/formats/seal-file.md, "A seal with slots").
  *
  * Each *slot* of the seal is one unseal method, and holds the root key wrapped under the slot's own key. That
  * key is stored in the file itself, printed by a program, or split into Shamir shares. The root key in turn
@@ -12,7 +12,7 @@ import { derive, kdfLabel, type Label } from '../../../base/crypto/kdf.ts';
 import { randomBytes } from '../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { keyHandle } from '../../engine/key-handle.ts';
-import type { Construction } from '../../pkcs11/construction.ts';
+import { SEAL_VERSION, type SealProblem, versionProblem } from './format.ts';
 
 /** An encrypted value, and the salt from which its key is derived. Both are in base64. */
 interface Wrapped {
@@ -31,15 +31,11 @@ export interface ProgramSlot extends Wrapped {
   readonly kind: 'command' | 'pkcs11';
   /** In a pkcs11 slot, the slot's key, wrapped by the token. */
   readonly deviceWrapped?: string;
-  /** How the token wrapped the key. Slots of version 0.4.0 lack this member, and used `aes-gcm`. */
-  readonly construction?: Construction;
   /** Whether the program prints the same key for every salt, so that a rotation cannot replace it. */
   readonly isFixed: boolean;
   /** Whether the operator declared that a copy of the machine's disks is not enough to run the program. */
   readonly isOffDisk: boolean;
 }
-/** A ciphertext from a removed pkcs11 slot, which shows that the token's key has been used with AES-GCM. */
-export type GcmSample = Required<Pick<ProgramSlot, 'salt' | 'deviceWrapped'>>;
 /** A person who holds a Shamir share. `recipient` is their age public key. */
 export interface ShareHolder {
   readonly name: string;
@@ -75,15 +71,10 @@ export interface SealHeader {
     readonly kind: Slot['kind'];
     readonly generation: number;
     readonly isOffDisk: boolean;
-    /**
-     * Kept for a pkcs11 slot that used `aes-gcm`. A later slot recognizes the token's key by decrypting this
-     * sample.
-     */
-    readonly gcmSample?: GcmSample;
   }[];
 }
 export interface SealDocument extends SealHeader, Wrapped {
-  readonly v: 2;
+  readonly v: typeof SEAL_VERSION;
 }
 
 /** The secrets in an opened seal. */
@@ -155,7 +146,7 @@ export function closeSeal(header: SealHeader, { root, former, hostSecrets }: Sea
     hostSecrets: Array.from(hostSecrets, ([family, secret]) => [family, encode(secret)]),
   });
   return {
-    v: 2,
+    v: SEAL_VERSION,
     ...header,
     ...wrap(root, contentLabel, newSalt(), headerData(header), Buffer.from(content)),
   };
@@ -194,13 +185,11 @@ export function encodeDocument(seal: SealDocument): string {
   return `${JSON.stringify({ ...seal, checksum: checksumOf(seal) }, null, 2)}\n`;
 }
 
-/**
- * Parses a seal file. Returns `torn` for a damaged seal, and `format` for a file of another kind or version.
- */
-export function parseDocument(text: string): SealDocument | 'torn' | 'format' {
+/** Parses a seal with slots, or returns why that is not possible. */
+export function parseDocument(text: string): SealDocument | SealProblem {
   try {
     const { checksum, ...seal } = JSON.parse(text) as SealDocument & { checksum: string };
-    if (seal.v !== 2) return 'format';
+    if (seal.v !== SEAL_VERSION) return 'slots' in seal ? versionProblem(seal.v) : 'format';
     return checksum === checksumOf(seal) ? seal : 'torn';
   } catch {
     return text.includes('"slots"') ? 'torn' : 'format';

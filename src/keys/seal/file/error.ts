@@ -9,6 +9,7 @@ import { CodedError } from '../../../base/errors.ts';
  * The kinds of failure. Each error's message includes what to do next.
  * - `exists`: a seal would be overwritten.
  * - `missing`, `torn`, `format`: the seal is absent, damaged, or in an unknown format.
+ * - `development`, `newer`: a development version or a newer version of Lockholm wrote the seal.
  * - `permissions`: other users can read, write or replace the seal.
  * - `unavailable`: a system call failed, or a program that supplies an unseal key failed.
  * - `refused`: a share, a key or a change is wrong.
@@ -18,6 +19,8 @@ export type SealErrorCode =
   | 'missing'
   | 'torn'
   | 'format'
+  | 'development'
+  | 'newer'
   | 'permissions'
   | 'unavailable'
   | 'refused';

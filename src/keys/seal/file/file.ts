@@ -25,6 +25,7 @@ import {
 } from 'node:fs';
 import { dirname } from 'node:path';
 import { randomBytes } from '../../../base/crypto/random.ts';
+import { developmentDataMessage } from '../../../base/development-data.ts';
 import { keyHandle } from '../../engine/key-handle.ts';
 import {
   closeSeal,
@@ -36,7 +37,7 @@ import {
   type Slot,
 } from './document.ts';
 import { SealError } from './error.ts';
-import { encodeSeal, parseSeal, ROOT_KEY_SIZE } from './format.ts';
+import { encodeSeal, parseSeal, ROOT_KEY_SIZE, type SealProblem } from './format.ts';
 import { syncFolder } from './sync-folder.ts';
 
 /** Permission bits: any access by the group or other users, and (below) write access only. */
@@ -48,7 +49,7 @@ const PRIVATE = 0o600;
 const MAX_SIZE = 16 * 1024 * 1024;
 
 export interface LoadedSeal {
-  /** The parsed seal. A version 1 seal is converted to a document with one file slot. */
+  /** The parsed seal. A plain seal is converted to a document with one file slot. */
   readonly seal: SealDocument;
   /** The hash of the file. */
   readonly sha256: string;
@@ -62,7 +63,7 @@ function newPlainSeal(): Buffer {
 }
 
 /**
- * Durably creates the seal of a new data folder, by default of version 1. Throws SealError if a seal exists.
+ * Durably creates the seal of a new data folder, by default a plain one. Throws SealError if a seal exists.
  */
 export function createSealFile(path: string, content: string | Buffer = newPlainSeal()): void {
   if (existsSync(path)) throw new SealError('exists', `${path} exists already; a seal is never overwritten.`);
@@ -146,10 +147,15 @@ function parse(text: Buffer, path: string): SealDocument {
   );
 }
 
-const invalid = (problem: 'torn' | 'format', path: string): SealError =>
-  problem === 'torn'
-    ? new SealError('torn', `${path} is damaged. Put back the copy of it that you keep apart from the data.`)
-    : new SealError('format', `${path} is not a seal file of this version of Lockholm. Check --seal.`);
+function invalid(problem: SealProblem, path: string): SealError {
+  const messages = {
+    torn: `${path} is damaged. Put back the copy of it that you keep apart from the data.`,
+    format: `${path} is not a seal file of Lockholm. Check --seal.`,
+    development: `${developmentDataMessage(`The seal ${path}`)}.`,
+    newer: `The seal ${path} was written by a newer version of Lockholm. Run that version or a later one.`,
+  };
+  return new SealError(problem, messages[problem]);
+}
 
 /** Unseals with the key of a slot, and erases that key. Throws SealError. */
 export function requireOpened(seal: SealDocument, slot: Slot, slotKey: Uint8Array): SealKeys {

@@ -1,7 +1,7 @@
 /**
- * Encodes and parses a version 1 seal file, which has the root key in plaintext
+ * Encodes and parses a plain seal file, which has the root key in plaintext
  * (docs/internals/formats/seal-file.md). The file has three lines, each ended by a newline:
- * - `lockholm-seal-file-v1`
+ * - `lockholm-seal-file-v3`
  * - the root key in base64
  * - the first 16 bytes of HMAC-SHA-256(root key, "lockholm-seal-file-v1 check") in hexadecimal, which detect
  *   an interrupted write
@@ -9,7 +9,12 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 
 export const ROOT_KEY_SIZE = 32;
-const NAME = 'lockholm-seal-file-v1';
+/** The version of both kinds of seal file: the plain seal, and the seal with slots (document.ts). */
+export const SEAL_VERSION = 3;
+const NAME = `lockholm-seal-file-v${SEAL_VERSION}`;
+const ANY_FIRST_LINE = /^lockholm-seal-file-v(\d+)\n/;
+/** The input of the check. It is a label, and does not change with the version. */
+const CHECK_LABEL = 'lockholm-seal-file-v1 check';
 const FIRST_LINE = `${NAME}\n`;
 const CHECK_SIZE = 16;
 const KEY_AT = NAME.length + 1;
@@ -19,7 +24,18 @@ const SEAL_FILE_SIZE = CHECK_AT + CHECK_SIZE * 2 + 1;
 const BASE64_LINE = /^[A-Za-z0-9+/]{43}=$/;
 const HEX_LINE = /^[0-9a-f]{32}$/;
 
-export type SealText = { readonly rootKey: Buffer } | { readonly problem: 'format' | 'torn' };
+/**
+ * Why a file cannot be read as a seal: it is damaged (`torn`), is no seal (`format`), or was written by a
+ * `development` version or a `newer` version of Lockholm.
+ */
+export type SealProblem = 'torn' | 'format' | 'development' | 'newer';
+export type SealText = { readonly rootKey: Buffer } | { readonly problem: SealProblem };
+
+/** Returns the problem of a seal whose version is not `SEAL_VERSION`. */
+export function versionProblem(version: number): SealProblem {
+  if (version > SEAL_VERSION) return 'newer';
+  return version < SEAL_VERSION ? 'development' : 'format';
+}
 
 /** Returns the content of a seal file. The caller erases both the key and the result. */
 export function encodeSeal(rootKey: Buffer): Buffer {
@@ -30,13 +46,11 @@ export function encodeSeal(rootKey: Buffer): Buffer {
   return out;
 }
 
-/**
- * Returns the root key or a problem: `format` if the text is not a version 1 seal, `torn` if the seal is
- * damaged. The caller erases key and text.
- */
+/** Returns the root key of a plain seal, or a problem. The caller erases key and text. */
 export function parseSeal(text: Buffer): SealText {
   const firstLine = text.toString('ascii', 0, KEY_AT);
-  if (!FIRST_LINE.startsWith(firstLine)) return { problem: 'format' };
+  if (!FIRST_LINE.startsWith(firstLine))
+    return { problem: versionProblem(Number(ANY_FIRST_LINE.exec(firstLine)?.[1])) };
   const newlines = [CHECK_AT - 1, SEAL_FILE_SIZE - 1].every((at) => text[at] === 0x0a);
   const key = text.toString('ascii', KEY_AT, CHECK_AT - 1);
   const check = text.toString('ascii', CHECK_AT, SEAL_FILE_SIZE - 1);
@@ -50,5 +64,5 @@ export function parseSeal(text: Buffer): SealText {
 }
 
 function checkOf(rootKey: Buffer): Buffer {
-  return createHmac('sha256', rootKey).update(`${NAME} check`).digest().subarray(0, CHECK_SIZE);
+  return createHmac('sha256', rootKey).update(CHECK_LABEL).digest().subarray(0, CHECK_SIZE);
 }

@@ -20,8 +20,6 @@ import { showAttributes, showTemplates, templateText } from './attributes.ts';
 export type KeyInfo = FieldType<typeof messages.describeKey.reply>['key'] & {
   readonly attributes: ReturnType<typeof showAttributes>;
   readonly protection: KeyProtection;
-  /** Whether the key depended on a protection rule of an earlier version, which no longer applies. */
-  readonly hasLostRule: boolean;
   readonly templates: ReturnType<typeof showTemplates>;
 };
 
@@ -30,7 +28,7 @@ export const keyReference = (handle: string): string => `0x${handle}`;
 
 /** Reads the description and the attributes of a key. */
 export async function describeKey(connection: HsmConnection, handle: string): Promise<KeyInfo> {
-  const [{ key }, { attributes }, { protection, hasLostRule }] = await Promise.all([
+  const [{ key }, { attributes }, { protection }] = await Promise.all([
     connection.call('describeKey', { handle }),
     connection.call('getAttributes', { handle, types: [] }),
     connection.call('describeProtection', { handle }),
@@ -42,7 +40,6 @@ export async function describeKey(connection: HsmConnection, handle: string): Pr
     templates: showTemplates(attributes),
     // Treat an unknown level as the weakest: the key is only as safe as its wrapped copies.
     protection: keyProtections[protection] ?? 'as-its-blob',
-    hasLostRule,
   };
 }
 
@@ -64,7 +61,6 @@ export function keyData(key: KeyInfo) {
       usage: usageOf(key),
     },
     ...(usageOf(key) !== 'public' && { protection: key.protection }),
-    ...(key.hasLostRule && { 'lost-rule': true }),
     origin: originOf(key),
     created: new Date(key.created).toISOString(),
     lineage: key.lineage,

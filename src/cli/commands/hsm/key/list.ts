@@ -8,16 +8,6 @@ import { print, printNotice } from '../../../terminal/output.ts';
 import { keyData, keyReference, printKey, printKeys } from './describe.ts';
 import { filterOption, findKeys } from './key-filter.ts';
 
-/**
- * Returns the warning for keys with `hasLostRule`: keys from before Lockholm 0.3.0, some of whose
- * restrictions may no longer be enforced.
- */
-const lostRuleWarning = (references: readonly string[]): string =>
-  `WARNING: An earlier version remembered how keys had been protected. Only templates apply now, so these keys, or keys
-that they unwrap or derive, may come back weaker: ${references.join(' ')}
-See "Rules of earlier versions" in docs/kms/cloudhsm-clusters.md.
-`;
-
 const EXPORT_HELP = `
 EXPORT is "allowed" for an extractable key, and "never" for one that was generated as not extractable.
 It is "no longer" for a key that cannot leave now, but came from outside or was extractable before.`;
@@ -38,8 +28,6 @@ export function registerList(key: Command): void {
     const all = await withUserSession(options, ({ connection }) => findKeys(connection, options.filter));
     const { startingToken: start = 0, maxItems = all.length } = options;
     const keys = all.slice(start, start + maxItems);
-    const weakened = keys.filter(({ hasLostRule }) => hasLostRule).map(({ handle }) => keyReference(handle));
-    if (weakened.length > 0) printNotice(lostRuleWarning(weakened));
     const short = keys.map(({ handle, label }) => ({
       'key-reference': keyReference(handle),
       attributes: { label },

@@ -8,9 +8,8 @@ import { importKeyPair } from '../key-pair.ts';
 export const importEccKey = (
   material: Buffer,
   spec: SupportedKeySpec,
-  isReimport = false,
 ): Buffer | undefined =>
-  importKeyPair(material, spec, isReimport, (key, { curve }) => {
+  importKeyPair(material, spec, (key, { curve }) => {
     const { asymmetricKeyType: type, asymmetricKeyDetails: details } = key;
     return type === 'ec' ? details?.namedCurve === curve : type === 'ed25519' && type === curve;
   });

@@ -8,11 +8,9 @@ import { importKeyPair } from '../key-pair.ts';
 export const importRsaKey = (
   material: Buffer,
   spec: SupportedKeySpec,
-  isReimport = false,
 ): Buffer | undefined =>
   importKeyPair(
     material,
     spec,
-    isReimport,
     (key, { size }) => key.asymmetricKeyType === 'rsa' && key.asymmetricKeyDetails?.modulusLength === size,
   );
