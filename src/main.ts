@@ -90,6 +90,9 @@ const volumeHost: VolumeHostParts = {
     (await import('./server/supervisor/serve-volumes.ts')).serveVolumes(readSettings(given)),
 };
 
+const refuseDevelopmentHost = async (settings: Settings): Promise<void> =>
+  (await import('./server/supervisor/claim-folder.ts')).refuseDevelopmentHost(settings);
+
 type Runner = (given: Flags, settings: Settings) => Promise<void>;
 const runHsms: Runner = async (given, { servers }) =>
   (await import('./cli/commands/machine/hsm-host.ts')).runHsmHost(hsmHost, given, servers);
@@ -114,13 +117,17 @@ const commands = new Map<string, Register>([
         flags,
         async check(given) {
           const settings = serverSettingsFor(given);
-          return settings.as === 'server' ? startProblems(settings) : [];
+          if (settings.as === 'server') return startProblems(settings);
+          await refuseDevelopmentHost(settings);
+          return [];
         },
         findMachine(given) {
           const settings = serverSettingsFor(given);
           const { as } = settings;
           const config = findSettingsFile(given.config);
-          return as === 'server' ? undefined : () => runners[as]({ ...given, config }, settings);
+          if (as === 'server') return undefined;
+          return () =>
+            refuseDevelopmentHost(settings).then(() => runners[as]({ ...given, config }, settings));
         },
         async start(given) {
           const { serve } = await import('./server/supervisor/serve.ts');

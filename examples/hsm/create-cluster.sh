@@ -27,7 +27,7 @@ await State INITIALIZED
 HSM=$(cluster 'Hsms[0].EniIp')
 # The address has a port if the HSM is on another machine than the server.
 [[ $HSM == *:* ]] && address=$HSM || address=$HSM:2223
-openssl s_client -connect "$address" -alpn lockholm-hsm/2 -showcerts < /dev/null > shown.txt 2> /dev/null
+openssl s_client -connect "$address" -alpn lockholm-hsm/3 -showcerts < /dev/null > shown.txt 2> /dev/null
 grep -E '^ *[01] s:' shown.txt
 
 # Activation creates the user admin and the unlock code. Without that code, a restart loses every key.

@@ -10,7 +10,7 @@ lockholm hsm key generate-symmetric aes --label envelope --usage wrap --unwrap-t
 lockholm hsm key wrap aes-zero-pad --payload-filter attr.label=travels --wrapping-filter attr.label=envelope \
   --path travels.wrapped
 lockholm hsm receipt verify travels.wrapped.receipt --cluster-certificate customerHsmCertificate.crt
-lockholm hsm key unwrap aes-zero-pad --wrapping-filter attr.label=envelope --path travels.wrapped --label travelled
+lockholm hsm key unwrap aes-zero-pad --filter attr.label=envelope --data-path travels.wrapped --label travelled
 
 # Back up a key so that it never comes back readable. `ledger` leaves only under a key that an administrator trusts.
 # `safe` never leaves, so the file opens only in this cluster, or in one that is restored from its backups.
@@ -20,4 +20,4 @@ lockholm hsm key generate-symmetric aes --label ledger --extractable --attribute
 lockholm hsm key set-attribute --filter attr.label=safe --name trusted --value true \
   --user admin --password-file admin-password.txt
 lockholm hsm key wrap aes-zero-pad --payload-filter attr.label=ledger --wrapping-filter attr.label=safe --path ledger.wrapped
-lockholm hsm key unwrap aes-zero-pad --wrapping-filter attr.label=safe --path ledger.wrapped --label ledger-restored
+lockholm hsm key unwrap aes-zero-pad --filter attr.label=safe --data-path ledger.wrapped --label ledger-restored

@@ -148,19 +148,6 @@ test('every summary and description begins with a capital letter', () => {
   );
 });
 
-test('the former name of a command still works, but no help shows it', () => {
-  for (const [group, name, former] of [
-    ['key-store', 'drill', 'rehearse'],
-    ['machine', 'mark-lost', 'give-up'],
-    ['hsm', 'mark-lost', 'give-up'],
-  ] as const) {
-    const [parent, command] = [commands.get(group), commands.get(`${group} ${name}`)];
-    assert.ok(parent && command);
-    assert.deepEqual(command.aliases(), [former]);
-    assert.ok(!(helpOf(parent) + helpOf(command)).includes(former), former);
-  }
-});
-
 test('the help of init groups its options by task', () => {
   const headings = commands
     .get('init')

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { registerKeyStore } from '../../src/cli/commands/key-store/index.ts';
+import { formatSecrets, secretsFileName } from '../../src/cli/terminal/secrets-file.ts';
 import { addressText } from '../../src/keys/hsm/client/address.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';
@@ -44,8 +45,9 @@ async function restore(t: TestContext, ca: string, unlockCode: string) {
     DescribeCustomKeyStores: {},
     TagResource: {},
   });
-  write('secrets/customerCA.crt', ca);
-  write('secrets/unlock-code.txt', unlockCode);
+  const { clusterId } = cluster;
+  const secrets = { clusterId, unlockCode, password: undefined, recoveryKey: undefined, trustAnchor: ca };
+  write(`secrets/${secretsFileName(clusterId)}`, formatSecrets(secrets));
   return run('key-store', 'restore', cluster.clusterId, '--secrets', 'secrets');
 }
 

@@ -1,6 +1,6 @@
-/** What `key-store restore` and `hsm host --restore` refuse, given the backup of the vectors. */
+/** What `key-store restore` and a tenant's `init --restore` refuse, given the backup of the vectors. */
 import assert from 'node:assert/strict';
-import { readdirSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import timers from 'node:timers/promises';
@@ -11,16 +11,19 @@ import { decryptBytes, identitiesIn, recipientOf } from '../../src/base/crypto/a
 import { parseAccountId } from '../../src/base/ids.ts';
 import { ApiFailure } from '../../src/cli/client/api-client.ts';
 import { registerKeyStore } from '../../src/cli/commands/key-store/index.ts';
-import { addRecoveryOptions, addRegistrationOptions } from '../../src/cli/commands/machine/tenant/options.ts';
+import { addBackupOptions } from '../../src/cli/commands/machine/tenant/options.ts';
 import { planMachineRestore } from '../../src/cli/commands/machine/tenant/restore.ts';
+import { formatSecrets, type StoreSecrets, secretsFileName } from '../../src/cli/terminal/secrets-file.ts';
 import { checkBackup } from '../../src/keys/hsm/client/backup.ts';
 import { tenantMachineId } from '../../src/keys/hsm-host/tenant-machine-id.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
+import { developmentSample } from '../support/development-hosts.ts';
 import { replaceBuiltin } from '../support/replace-builtin.ts';
 import vectors from '../vectors/hsm-image.json' with { type: 'json' };
 import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 
 const { clusterId: ClusterId } = vectors;
+const SECRETS_FILE = secretsFileName(ClusterId);
 const account = parseAccountId('111122223333') ?? assert.fail();
 const [identity = ''] = identitiesIn(vectors.recoveryKey);
 const Recipient = await recipientOf(identity);
@@ -36,7 +39,7 @@ const machine = hsmMachine({
 /** The command `replace` has the steps of a tenant's `init --restore`, without a running host. */
 function register(program: Command): void {
   registerKeyStore(program);
-  addRecoveryOptions(addRegistrationOptions(program.command('replace'))).action(async (options) => {
+  addBackupOptions(program.command('replace').option('--zones <zones>')).action(async (options) => {
     const folder = { data: 'data', hostId: 'own' };
     const steps = await planMachineRestore({ ...options, data: 'data', restore: 'secrets' }, folder);
     await steps.giveUp();
@@ -56,18 +59,27 @@ function setUp(t: TestContext, changes: Cluster = {}, Machines: readonly HsmMach
   const image = { BackupId: 'backup-22222222222', Created: 0, Target: 'recovery-key', Recipient, Part };
   const server = scriptServer(t, register, {
     DescribeClusters: { Clusters: [cluster] },
+    DescribeBackups: { Backups: [{ BackupId: image.BackupId }] },
     DescribeCustomKeyStores: {},
     GetHsmImage: { Image: image, KeyIds: [], NewerKeyIds: [] },
     ListHsmMachines: { Machines },
     TagResource: {},
   });
-  server.write('secrets/customerCA.crt', backup.trustAnchor);
-  server.write('secrets/unlock-code.txt', vectors.unlockCode);
-  server.write('secrets/admin-password.txt', vectors.password);
-  server.write('secrets/recovery-key.txt', vectors.recoveryKey);
+  const { unlockCode, password, recoveryKey } = vectors;
+  const secrets = {
+    clusterId: ClusterId,
+    unlockCode,
+    password,
+    recoveryKey,
+    trustAnchor: backup.trustAnchor,
+  };
+  const writeSecrets = (changed: Partial<StoreSecrets> = {}) =>
+    server.write(`secrets/${SECRETS_FILE}`, formatSecrets({ ...secrets, ...changed }));
+  writeSecrets();
   return {
     ...server,
     image,
+    writeSecrets,
     removeSecret: (name: string) => rmSync(join(server.home, 'secrets', name), { recursive: true }),
     restore: (...more: string[]) =>
       server.run('key-store', 'restore', ClusterId, '--secrets', 'secrets', ...more),
@@ -82,11 +94,28 @@ test('a cluster that was never activated is not restored', async (t) => {
 });
 
 test('a restore needs the secrets of the cluster, with its CA', async (t) => {
-  const { restore, write, removeSecret } = setUp(t, { Hsms: [survivor] });
-  write('secrets/customerCA.crt', makeCustomerCa().certificate);
+  const { restore, writeSecrets, removeSecret } = setUp(t, { Hsms: [survivor] });
+  writeSecrets({ trustAnchor: makeCustomerCa().certificate });
   assertRefused(await restore(), /in the secrets is not the CA that \S+ has now/);
-  removeSecret('customerCA.crt');
+  removeSecret(SECRETS_FILE);
   assertRefused(await restore(), /does not have the secrets of/, 2);
+});
+
+test('the folder of secrets of a development version is refused', async (t) => {
+  const { restore, replaceMachine, write, removeSecret } = setUp(t, {}, [machine]);
+  removeSecret(SECRETS_FILE);
+  write(`secrets/${ClusterId}/customerCA.crt`, backup.trustAnchor);
+  write(`secrets/${ClusterId}/admin-password.txt`, vectors.password);
+  for (const command of [restore, replaceMachine])
+    assertRefused(await command(), /The folder of secrets \S+ was written by a development version/, 2);
+});
+
+test('an HSM backup of a development version is refused, and is not called damaged', async (t) => {
+  const { replaceMachine, home, calls } = setUp(t, {}, [machine]);
+  mkdirSync(join(home, 'nas'));
+  cpSync(developmentSample('hsm-backup'), join(home, 'nas', ClusterId));
+  assertRefused(await replaceMachine('--from', 'nas'), /cannot be used: .* written by a development version/);
+  assert.ok(!calls.some((name) => name.startsWith('GiveUp')));
 });
 
 test('a cluster from a tenant’s machine is not restored onto the server', async (t) => {
@@ -94,7 +123,7 @@ test('a cluster from a tenant’s machine is not restored onto the server', asyn
 });
 
 test('the custody report is told only of secrets that are on the machine of the server or HSMs', async (t) => {
-  const { restore, calls, removeSecret } = setUp(t, { Hsms: [survivor] });
+  const { restore, calls, writeSecrets } = setUp(t, { Hsms: [survivor] });
   const isRecorded = async (place: string): Promise<boolean> => {
     const { stdout, stderr } = await restore('--secrets-on', place);
     assert.equal(stdout.split('\n')[0], `The HSMs of ${ClusterId} are active.`, stderr);
@@ -102,7 +131,7 @@ test('the custody report is told only of secrets that are on the machine of the 
   };
   assert.equal(await isRecorded('hsms'), true);
   assert.equal(await isRecorded('elsewhere'), false);
-  for (const name of ['unlock-code.txt', 'admin-password.txt']) removeSecret(name);
+  writeSecrets({ unlockCode: undefined, password: undefined });
   assert.equal(await isRecorded('hsms'), false);
 });
 
@@ -120,7 +149,7 @@ test('a restore tolerates a zone without a machine, but no other failure to crea
 
 test('a lost machine is not marked as lost without the secrets of its clusters', async (t) => {
   const { replaceMachine, removeSecret } = setUp(t, {}, [machine]);
-  removeSecret('customerCA.crt');
+  removeSecret(SECRETS_FILE);
   assertRefused(await replaceMachine(), /^lockholm: \S+ is NOT restored, because secrets does not have/);
   removeSecret('');
   assertRefused(await replaceMachine(), /The folder secrets does not exist/);

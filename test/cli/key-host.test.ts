@@ -12,6 +12,7 @@ import { registerMove } from '../../src/cli/commands/seal/move.ts';
 import { waitForRenewal } from '../../src/cli/commands/seal/renewal.ts';
 import type { Flags } from '../../src/cli/program/program.ts';
 import { SETTINGS_COPY } from '../../src/cli/setup/recovery-folder.ts';
+import { createCode } from '../../src/keys/hosts/enrollment.ts';
 import { closeSeal, encodeDocument } from '../../src/keys/seal/file/document.ts';
 import { loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
 import { newSealKeys } from '../../src/keys/seal/file/root-keys.ts';
@@ -49,8 +50,9 @@ test('cut-off keeps the key and fails if the key host refuses, or runs without a
 });
 
 test('seal move needs the settings of a server that has no key host yet', async (t) => {
-  const { run, write } = setUp(t);
-  const move = () => run('move', '--key-host', '127.0.0.1:1', '--key-host-key', 'key', '--yes');
+  const { run, write, data } = setUp(t);
+  const move = async () =>
+    run('move', '--machine', `key-host@127.0.0.1:1/${await createCode(data)}`, '--yes');
   assertRefused(await move(), /Name the server’s configuration file with --config/, 2);
   write('lockholm.yaml', 'key-host: 127.0.0.1:2\nkey-host-key: key\n');
   assertRefused(await move(), /names a key host already/, 2);
@@ -63,9 +65,9 @@ test('seal move keeps a seal that is being rotated, and continues once the seal 
   const rotating = closeSeal(seal, { ...openByFile(seal), former: newSealKeys().root });
   const own = write('disk/seal', encodeDocument(rotating));
   const config = write('lockholm.yaml', `seal: ${own}\n`);
-  assertRefused(await run('move', ...host.serverArgs, '--yes'), /The seal is being rotated/, 2);
+  assertRefused(await run('move', ...(await host.moveArgs()), '--yes'), /The seal is being rotated/, 2);
   rmSync(own);
-  const { stdout, stderr } = await run('move', ...host.serverArgs, '--yes');
+  const { stdout, stderr } = await run('move', ...(await host.moveArgs()), '--yes');
   assert.match(stdout, /was not there/, stderr);
   assert.match(readFileSync(config, 'utf8'), /kind: key-host/);
 });

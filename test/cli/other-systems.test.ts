@@ -53,14 +53,14 @@ test('on Windows, a server command says that it needs Linux, and a client comman
   const key = program.command('key');
   for (const command of [
     program.command('backup').command('create'),
-    key.command('host'),
+    program.command('serve'),
     key.command('list'),
   ])
     command.action(action);
   refuseServerCommands(program);
   const run = (...words: string[]) => program.parseAsync(words, { from: 'user' });
   await assert.rejects(run('backup', 'create'), /backup create needs Linux/);
-  await assert.rejects(run('key', 'host'), /key host needs Linux/);
+  await assert.rejects(run('serve'), /serve needs Linux/);
   await run('key', 'list');
   assert.equal(action.mock.callCount(), 1);
 });

@@ -90,8 +90,7 @@ for (const [name, key] of Object.entries(privateKeys))
   test(`KMS and the HSMs refuse ${name} without parsing it`, async () => {
     const parses = await countParses(() => {
       for (const spec of ['RSA_2048', 'ECC_NIST_P256', 'ECC_NIST_EDWARDS25519'].map(specOf)) {
-        for (const isReimport of [false, true])
-          assert.equal(families[spec.family].import?.(key, spec, isReimport), undefined);
+        assert.equal(families[spec.family].import?.(key, spec), undefined);
         assert.equal(fitChosenMaterial(key, spec), undefined);
       }
       for (const type of [CKK.RSA, CKK.EC, CKK.EC_EDWARDS]) assert.equal(importPkcs8(type, key), undefined);

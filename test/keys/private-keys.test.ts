@@ -4,10 +4,8 @@ import { checkPrimeSync, generateKeyPairSync, generatePrimeSync, randomBytes } f
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { supportedSpec } from '../../src/base/aws/key-specs.ts';
-import { wrapMaterial } from '../../src/base/crypto/import-wrapping.ts';
 import { families } from '../../src/keys/engine/algorithms/families.ts';
 import { privateBytes } from '../../src/keys/engine/algorithms/key-pair.ts';
-import { materialIdIn } from '../../src/keys/engine/material-ids.ts';
 import { encodeBinding } from '../../src/keys/engine/protocol/binding.ts';
 import { sealToken } from '../../src/keys/engine/tokens.ts';
 import { importPkcs8 } from '../../src/keys/hsm/objects/material.ts';
@@ -102,26 +100,4 @@ test('a stored key that an import would now refuse still signs', async () => {
   const token = sealToken(domain.state.current, 'key-material', binding, rsaKey(p, q, 1n), randomBytes(12));
   const request = { binding, token, algorithm: 'RSASSA_PSS_SHA_256', type: 'RAW', message: Buffer.of(1) };
   assert.equal((await call('sign', request)).signature.length, 256);
-});
-
-test('a key that an import would now refuse can be reimported, but only into the key that had it', async () => {
-  const { call, domain } = localEngine();
-  await call('loadDomain', await call('createDomain', { dev: false }));
-  const facts = { ...keyBinding, keySpec: 'RSA_2048', usage: 'SIGN_VERIFY', origin: 'EXTERNAL' };
-  const importFacts = { ...facts, kind: 'import-key', usage: 'RSA_AES_KEY_WRAP_SHA_256' } as const;
-  const importKey = await call('createImportKey', { binding: encodeBinding(importFacts) });
-  const material = rsaKey(p, q, 2n ** 32n + 15n);
-  const materialId = materialIdIn(domain.state, facts.keyId, material);
-  const request = {
-    binding: encodeBinding(facts),
-    importBinding: encodeBinding({ ...importFacts, materialId: importKey.publicKeyHash }),
-    importToken: importKey.token,
-    wrapped: wrapMaterial(importKey.publicKey, material),
-  };
-  const reimported = await call('importMaterial', { ...request, known: [materialId], existing: true });
-  assert.equal(reimported.materialId, materialId);
-  for (const existing of [false, true])
-    await assert.rejects(call('importMaterial', { ...request, known: [], existing }), {
-      code: 'incorrect-material',
-    });
 });

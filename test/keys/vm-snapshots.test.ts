@@ -12,7 +12,6 @@ import { Gmac } from '../../src/base/crypto/gcm.ts';
 import { newKeyId } from '../../src/base/ids.ts';
 import { newAesKey, sealData, sealMessage } from '../../src/keys/hsm/keys/message-cipher.ts';
 import { publicUnlockKey, wrapToUnlockKey } from '../../src/keys/hsm/unlock/wraps.ts';
-import { TokenGcm } from '../../src/keys/pkcs11/token-gcm.ts';
 import { Xaes } from '../../src/keys/pkcs11/xaes.ts';
 import { newVersion } from '../../src/keys/volume-host/store/block-map.ts';
 import { newUploadId } from '../../src/server/services/s3/model/multipart/upload-ids.ts';
@@ -35,7 +34,6 @@ const secret = createSecretKey(Buffer.alloc(32, 2));
 const unlockKey = publicUnlockKey(generateKeyPairSync('x25519').privateKey);
 const recipient = await recipientOf(await createIdentity());
 const xaes = new Xaes((block) => createCipheriv('aes-256-ecb', secret, null).update(block));
-const tokenGcm = new TokenGcm((_direction, _mechanism, _input, size) => Buffer.alloc(size), false);
 
 const encrypt = () => call('encrypt', { ...aes, plaintext, context });
 
@@ -55,7 +53,6 @@ const values: Readonly<Record<string, () => unknown>> = {
   "an HSM's AES key": () => newAesKey(32).export(),
   'the ephemeral key that encrypts to an unlock code': () => wrapToUnlockKey(unlockKey, secret),
   'the nonce of XAES in a device': () => xaes.encrypt(plaintext, context),
-  'the IV of AES-GCM in a device': () => tokenGcm.encrypt(plaintext, context),
   'the keys and the nonce of an age file': () => encryptBytesToRecipient(recipient, plaintext),
   'the key of a checksum': () => new Gmac().digest(),
   'the ID of a multipart upload': () => newUploadId(0),

@@ -25,6 +25,7 @@ import { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import { unlock } from '../../src/keys/hsm/client/unlock.ts';
 import { identityFingerprint } from '../../src/keys/hsm/protocol/chain.ts';
 import type { HsmErrorCode } from '../../src/keys/hsm/protocol/errors.ts';
+import { ALPN } from '../../src/keys/hsm/protocol/messages.ts';
 import { type Reachable, readCredentials } from '../system/clients/environment.ts';
 import { type CustomerCa, makeCustomerCa } from './customer-ca.ts';
 import { createBackoff } from './polling.ts';
@@ -227,8 +228,7 @@ async function identityAt(shown: string): Promise<Uint8Array> {
   const socket = connect({
     ...parseAddress(shown),
     rejectUnauthorized: false,
-    // The commands of 0.5.0 offer only this name here, so an HSM must accept it.
-    ALPNProtocols: ['lockholm-hsm/1'],
+    ALPNProtocols: [ALPN],
   });
   await new Promise((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject));
   const key = socket.getPeerX509Certificate()?.publicKey.export({ type: 'spki', format: 'der' });

@@ -1,4 +1,4 @@
-/** A real `lockholm key host`, as a process of its own on loopback. */
+/** A real key host, as a process of its own on loopback. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
@@ -36,7 +36,8 @@ export interface KeyHostOptions {
 export async function startKeyHost(options: KeyHostOptions = {}): Promise<TestKeyHost> {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-key-host-'));
   const { data = join(folder, 'data'), listen = '127.0.0.1:0', args = [], main = lockholmMain } = options;
-  const child = spawn(process.execPath, [main, 'key', 'host', '--data', data, '--listen', listen, ...args], {
+  const words = ['serve', '--as', 'key-host', '--data', data, '--listen', listen, ...args];
+  const child = spawn(process.execPath, [main, ...words], {
     cwd: folder,
     stdio: ['ignore', 'pipe', 'pipe'],
     env: programEnvironment,

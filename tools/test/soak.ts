@@ -62,8 +62,7 @@ const soaks: NamedPrograms = {
   },
   replication: {
     file: 'test/keys/hsm/simulation/soak.ts',
-    about:
-      'simulates HSM clusters with 10,000 seeds: [--seeds N] [--first N] [--members current|mixed|0.5.0]',
+    about: 'simulates HSM clusters with 10,000 seeds: [--seeds N] [--first N]',
   },
   pkcs11: {
     file: 'test/cli/pkcs11-bridge/conformance.ts',

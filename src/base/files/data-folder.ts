@@ -2,7 +2,8 @@
  * Opens the data folder, and refuses one with a wrong owner, mode or format. The file VERSION marks a folder
  * as Lockholm's (docs/internals/formats/store.md).
  */
-import { constants, existsSync } from 'node:fs';
+import { developmentDataMessage } from '../development-data.ts';
+import { constants, existsSync, readFileSync, statSync } from 'node:fs';
 import { access, chmod, mkdir, readdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { readFileIfExists, replaceFileDurably, syncFolder } from './durable-file.ts';
@@ -14,11 +15,12 @@ import { findFilesOpenToOthers } from './private-files.ts';
  * - `permissions`: the folder or a file in it belongs to another user, is open to others, or cannot be
  *   written.
  * - `foreign`: the folder has files, but lacks Lockholm's VERSION file.
+ * - `development`: a development version of Lockholm wrote it.
  * - `newer-format`: a newer Lockholm wrote it.
  * - `path`: its path is too long.
  * - `full`: its disk is full.
  */
-export type DataFolderErrorCode = 'locked' | 'permissions' | 'foreign' | 'newer-format' | 'path' | 'full';
+export type DataFolderErrorCode = 'locked' | 'permissions' | 'foreign' | 'development' | 'newer-format' | 'path' | 'full';
 
 /** Thrown if the data folder cannot be used. The message is meant for the operator. */
 export class DataFolderError extends Error {
@@ -42,8 +44,10 @@ export interface DataFolder {
 
 /** The name of the file that marks a data folder, and states its format. */
 const VERSION_FILE = 'VERSION';
-/** The newest data format that this version can open. */
-const FORMAT = 1;
+/** The data format that this version writes, and the newest that it can open. */
+const FORMAT = 2;
+/** The content of that file in a folder of a development version. */
+const DEVELOPMENT_MARK = 'lockholm data format 1\n';
 /**
  * The longest real path of a data folder, in bytes. SQLite opens no file whose path has more than 512 bytes
  * (MAX_PATHNAME in its os_unix.c), and the longest name of its files is `front-lock.db-journal`.
@@ -59,12 +63,33 @@ const IGNORED_FILES = /^(?:VERSION\.\d+\.new|lost\+found)$/;
 export const hasMarkerFile = (folder: string): boolean => existsSync(join(folder, VERSION_FILE));
 
 /**
+ * Throws DataFolderError `development` if a development version wrote the folder, which may be that of a
+ * server, a node or a host. It only reads. A folder that is missing or unreadable passes, because the code that
+ * uses the folder reports the cause.
+ */
+export function refuseDevelopmentFolder(folder: string): void {
+  if (hasDevelopmentMark(folder))
+    throw new DataFolderError('development', developmentDataMessage(`the data folder ${folder}`));
+}
+
+function hasDevelopmentMark(folder: string): boolean {
+  const path = join(folder, VERSION_FILE);
+  try {
+    // The size also rules out a named pipe, which would block the read.
+    return statSync(path).size === DEVELOPMENT_MARK.length && readFileSync(path, 'utf8') === DEVELOPMENT_MARK;
+  } catch {
+    return false;
+  }
+}
+
+/**
  * Opens the folder, or creates it with mode 0700. Rejects with DataFolderError, without changing an existing
  * folder.
  */
 export async function openDataFolder(folder: string): Promise<DataFolder> {
   const path = resolve(folder);
   checkLength(path);
+  refuseDevelopmentFolder(path);
   await createIfAbsent(path);
   await checkFolderAccess(path);
   checkLength(await realpath(path));

@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DataFolderError } from './data-folder.ts';
+import { DataFolderError, refuseDevelopmentFolder } from './data-folder.ts';
 import { lockFile } from './exclusive-file.ts';
 
 /**
@@ -22,7 +22,8 @@ const RETRY_MS = 20;
  * @param waitMs How long to wait for another holder to release the lock.
  * @param onAbandoned Called if the previous holder ended without releasing the lock.
  * @returns A function that releases the lock.
- * @throws DataFolderError `locked`, which names the folder and the holder's process id.
+ * @throws DataFolderError `locked`, which names the folder and the holder's process id, or
+ * `development`.
  */
 export async function lockDataFolder(
   folder: string,
@@ -30,6 +31,7 @@ export async function lockDataFolder(
   waitMs = 0,
   onAbandoned?: () => void,
 ): Promise<() => void> {
+  refuseDevelopmentFolder(folder);
   const path = join(folder, `${name}.db`);
   const holder = join(folder, `${name}.pid`);
   for (const deadline = performance.now() + waitMs; ; await sleep(RETRY_MS)) {

@@ -1,7 +1,7 @@
 /** Calls the operator socket of a key host, HSM host or volume host. */
 import type { CutOff, KeyHostState } from '../../server/key-host/operator.ts';
 import type { UseQuestion, UseReport } from '../../server/key-host/use-report.ts';
-import type { MachineState } from '../../server/supervisor/machine-socket.ts';
+import type { DescribedMachine } from '../../server/supervisor/machine-socket.ts';
 import { callUnchecked } from './operator-client.ts';
 
 /** The result of each operation of a key host. */
@@ -19,5 +19,5 @@ export const callKeyHost = <Name extends keyof Answers>(
 ): Promise<Answers[Name]> => callUnchecked(data, name, input);
 
 /** Describes the machine of any kind that runs on the folder `data`. Rejects like `callOperator`. */
-export const describeMachine = (data: string): Promise<MachineState> =>
-  callUnchecked<MachineState>(data, 'DescribeMachine', {});
+export const describeMachine = (data: string): Promise<DescribedMachine> =>
+  callUnchecked<DescribedMachine>(data, 'DescribeMachine', {});

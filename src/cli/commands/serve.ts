@@ -112,7 +112,7 @@ function hideRareFlags(command: Command, flags: readonly ServeFlag[]): void {
   });
 }
 
-export function addSettingFlags(command: Command, flags: readonly ServeFlag[]): void {
+function addSettingFlags(command: Command, flags: readonly ServeFlag[]): void {
   for (const { key, env, takes, description, defaultText } of flags)
     command.addOption(
       new Option(`--${key} ${takes}`.trimEnd(), `${description} (${env}; default: ${defaultText})`),

@@ -64,8 +64,8 @@ export interface DomainState {
   /** During a rotation of the seal, the previous row key. It verifies the rows that have no new MAC yet. */
   readonly formerRowKey?: KeyObject;
   /**
-   * Set in every new state. In an older state without this flag, the audit log does not track the database
-   * rows that authorization depends on, so the API process refuses the state.
+   * States that the audit log tracks the database rows that authorization depends on. It is set in every new
+   * state, and the API process refuses a state without it.
    */
   readonly hasRowLog?: true;
 }

@@ -152,8 +152,8 @@ export class Enrollments {
 }
 
 /**
- * The TLS errors that mean that the host refused the credentials. The last two come from an earlier release
- * of the key host, which tries its own key for every identity.
+ * The TLS errors that mean that the host refused the credentials. The first is for an unknown identity, and
+ * the others are for a known identity with another key.
  */
 const REFUSALS = [
   'ERR_SSL_SSL/TLS_ALERT_HANDSHAKE_FAILURE',

@@ -64,7 +64,10 @@ export class PskListener {
     this.#listener.on('connection', (socket: Socket) => this.#admit(socket));
     this.#listener.on('tlsClientError', (error: NodeJS.ErrnoException, client) => {
       const isOtherVersion = error.code === 'ERR_SSL_NO_APPLICATION_PROTOCOL';
-      this.#reportRefusal(isOtherVersion ? OTHER_VERSION : (error.code ?? error.message), peerAddress(client));
+      this.#reportRefusal(
+        isOtherVersion ? OTHER_VERSION : (error.code ?? error.message),
+        peerAddress(client),
+      );
       client.destroy();
     });
   }

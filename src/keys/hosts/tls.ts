@@ -95,8 +95,7 @@ export const OTHER_VERSION =
 const reasonsFor = ({ noun }: HostKind): Readonly<Record<string, string>> => ({
   ERR_SSL_TLSV1_ALERT_DECRYPT_ERROR: 'it has another key',
   [UNKNOWN_IDENTITY]: `another server uses its ${noun}s`,
-  ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL:
-    OTHER_VERSION,
+  ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL: OTHER_VERSION,
 });
 /** Replaces a TLS error with a description of its likely cause. */
 const explained = (error: NodeJS.ErrnoException, kind: HostKind): Error =>

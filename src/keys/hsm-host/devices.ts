@@ -49,8 +49,7 @@ const tokenOf = ({ module, token, parameters, environment = {} }: Device): strin
  * the file changes. It sends the host only their digests. The API process can thus stop the host from loading
  * an unapproved module, but can never choose a module itself.
  */
-export const deviceDigest = (device: Device): string =>
-  hash('sha256', tokenOf(device));
+export const deviceDigest = (device: Device): string => hash('sha256', tokenOf(device));
 
 function parseDevice(name: string, settings: unknown): Device {
   const invalid = (what: string): Error => new Error(`the device ${name} ${what}`);

@@ -41,6 +41,7 @@ import { createPeerLinkHandlers, type ReplicaHooks } from './members/replica.ts'
 import { closeHsm } from './open-hsm.ts';
 import { type Hsm, valueAt } from './operations/operation.ts';
 import { DISK_FULL, HsmError, isFull } from './protocol/errors.ts';
+import { FormatVersionError } from './protocol/format-version.ts';
 import { bootstraps } from './protocol/host-messages.ts';
 import { tamperPhrases } from './protocol/tampering.ts';
 import { type HsmState, modes } from './protocol/values.ts';
@@ -145,7 +146,7 @@ export class HsmStateMachine {
       this.#lifecycle.begin({ start, store, audit, peers });
     } catch (error) {
       // The store of another version is intact, so the advice to delete the HSM does not apply to it.
-      const advice = error instanceof HsmError && error.code === 'refused' ? '' : ` ${HOW_TO_RECOVER}`;
+      const advice = error instanceof FormatVersionError ? '' : ` ${HOW_TO_RECOVER}`;
       this.#lifecycle.fail(`${(error as Error).message}.${advice}`, start, facts);
       return;
     }

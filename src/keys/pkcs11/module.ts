@@ -26,8 +26,6 @@ const functions = {
   C_FindObjectsFinal: [28, 'n'],
   C_EncryptInit: [29, 'npn'],
   C_Encrypt: [30, 'npnpp'],
-  C_DecryptInit: [33, 'npn'],
-  C_Decrypt: [34, 'npnpp'],
   C_GenerateKey: [58, 'nppnp'],
   C_GenerateRandom: [64, 'npn'],
 } as const;

@@ -2,8 +2,9 @@
  * Finds, generates, uses and destroys AES-256 keys in a PKCS #11 token, such as a hardware HSM. The keys
  * never leave the token, and are identified by their labels.
  */
-import { CKA, CKK, CKM, CKO, type Result } from './constants.ts';
+
 import type { Cipher } from './cipher.ts';
+import { CKA, CKK, CKM, CKO, type Result } from './constants.ts';
 import { Pkcs11Error } from './errors.ts';
 import { type Module, wordAt, words } from './module.ts';
 import { BLOCK_SIZE, type EncryptBlock, Xaes } from './xaes.ts';

@@ -4,7 +4,7 @@
  */
 
 import { existsSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { withDiskSpace } from '../../base/files/disk-space.ts';
 import { exponentialBackoff } from '../../base/scheduling/retry.ts';

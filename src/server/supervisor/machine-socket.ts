@@ -11,17 +11,16 @@ import type { NodeConnection } from '../../keys/hosts/server-listener.ts';
 import { placeOperatorSocket } from '../operator/socket.ts';
 import { httpServer, type Reply } from '../startup/probes.ts';
 
-/** The answer to `DescribeMachine`. */
+/** The state of a host. */
 export interface MachineState {
   /** The address at which the host listens for servers. */
   readonly Address: string;
   /** `Since` is in ISO 8601. */
   readonly Connections: readonly { readonly From: string; readonly Since: string }[];
-  /**
-   * The id of the host's main process. `serveMachineSocket` adds it, and a host on version 0.5.0 omits it.
-   */
-  readonly ProcessId?: number;
 }
+
+/** The answer to `DescribeMachine`. `ProcessId` is the id of the host's main process. */
+export type DescribedMachine = MachineState & { readonly ProcessId: number };
 
 /** Returns the state of a host that has these connections. */
 export const machineState = (address: string, connections: readonly NodeConnection[]): MachineState => ({
@@ -46,7 +45,7 @@ export async function serveMachineSocket(
 ): Promise<() => Promise<void>> {
   const server = httpServer((request) =>
     request.url === '/DescribeMachine'
-      ? [200, { ...describe(), ProcessId: process.pid }]
+      ? [200, { ...describe(), ProcessId: process.pid } satisfies DescribedMachine]
       : answerOthers(request).catch((error: unknown) => refusal(messageOf(error))),
   );
   const remove = await placeOperatorSocket(data, (path) => once(server.listen({ path }), 'listening'));

@@ -14,7 +14,7 @@ import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
 import { KEY_HOST, readPresharedKey } from '../../keys/hosts/preshared-key.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { requireSealFolder } from '../../keys/seal/create.ts';
-import { loadSeal } from '../../keys/seal/file/file.ts';
+import { loadSeal, refuseSealOfOtherVersion } from '../../keys/seal/file/file.ts';
 import { requireUnusedSeal } from '../../keys/seal/owner.ts';
 import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
 import { isReplacing } from '../backup/replace-data.ts';
@@ -37,6 +37,7 @@ export async function checkEveryStart(
 ): Promise<{ readonly initFiles: readonly string[] }> {
   findTemporaryFolder();
   const initFiles = settings.init === null ? [] : await checkInit(settings.init);
+  refuseSealOfOtherVersion(settings.seal);
   if (settings.store !== null) checkNodeStart(settings);
   await refuseOldFolder(settings.data);
   if (isNewServer(settings)) {

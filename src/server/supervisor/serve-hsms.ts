@@ -104,7 +104,6 @@ export async function serveHsms(
     keyFile,
     hostId: id,
     key,
-    hasHadHsms: existsSync(hsmsPath(data)),
     stop: () => stop({ exitCode: 0, refusal: undefined }),
     sealBesideData: dirname(settings.seal) === data,
     stopped,

@@ -16,7 +16,6 @@ export interface RunningHost {
   readonly hostId: string;
   /** The pre-shared key. */
   readonly key: Buffer;
-  readonly hasHadHsms: boolean;
   stop(): Promise<void>;
   /** Resolves when all processes have stopped. */
   readonly stopped: Promise<Stopped>;

@@ -43,12 +43,11 @@ function sealSettings(token: Token) {
   return { data: dirname(token.pinFile), sealCommand: null, sealPkcs11: uriOf(token) };
 }
 
-/** Proves that the device opens the seal, and returns the construction of its slot. */
+/** Proves that the device opens the seal. */
 async function reopen({ seal, keys }: OpenSeal, token: Token) {
   const [slot] = seal.slots;
   assert.equal(slot?.kind, 'pkcs11');
   assert.ok((await openByProgram(seal, slot, sealSettings(token))).root.equals(keys.root));
-  return slot.construction;
 }
 
 async function withBroker<T>(token: Token, use: (link: HsmLink<typeof toBroker>) => Promise<T>): Promise<T> {
@@ -66,9 +65,9 @@ for (const kind of tokenKinds)
   test(`${kind} passes the check, and serves a seal and a key store`, async () => {
     using token = createToken(kind);
     assert.deepEqual(await verdictOf(token), [true, true]);
-    assert.equal(await reopen(await firstSeal('pkcs11', sealSettings(token)), token), 'xaes-256-gcm');
+    await reopen(await firstSeal('pkcs11', sealSettings(token)), token);
 
-    const key = { label: 'lockholm-first', construction: 0, aad: Buffer.of() };
+    const key = { label: 'lockholm-first', aad: Buffer.of() };
     const plaintext = Buffer.from('attack at dawn');
     const { sealed } = await withBroker(token, async (link) => {
       for (const label of [key.label, 'lockholm-second']) await link.call('generateKey', { label });
@@ -92,27 +91,16 @@ test('a TPM serves a seal with a key from its own tools, and no key store', asyn
   );
   token.addKey('lockholm-seal');
   assert.deepEqual(await verdictOf(token), [true, false]);
-  assert.equal(await reopen(await firstSeal('pkcs11', sealSettings(token)), token), 'xaes-256-gcm');
+  await reopen(await firstSeal('pkcs11', sealSettings(token)), token);
 });
 
-test('a key of a seal never changes its construction', async () => {
+test('a rotation of the seal keeps the key in the token', async () => {
   using token = createToken('softhsm');
   const settings = sealSettings(token);
-  const keygen = ['--keygen', '--key-type', 'AES:32', '--label', 'lockholm-seal', '--sensitive'];
-  // Version 0.4.0 gave its keys such an id.
-  token.tool(...keygen, '--id', '11'.repeat(16));
   const first = await firstSeal('pkcs11', settings);
-  // Without that mark, as with a key from the maker's tools, the slot tells.
-  token.tool('--set-id', '22', '--id', '11'.repeat(16), '--type', 'secrkey');
-  assert.equal(await reopen(await changeSeal(first, { change: 'rotate' }, settings), token), 'aes-gcm');
-  const withFile = await changeSeal(first, { change: 'add', slot: { Kind: 'file' } }, settings);
-  const without = await changeSeal(withFile, { change: 'remove', id: 'pkcs11' }, settings);
-  const again = await changeSeal(without, { change: 'add', slot: { Kind: 'pkcs11' } }, settings);
-  assert.partialDeepStrictEqual(again.seal.slots, [{ construction: 'aes-gcm' }]);
-
-  const another = { ...settings, sealPkcs11: `${settings.sealPkcs11}&object=lockholm-new` };
-  const { seal } = await changeSeal(again, { change: 'add', slot: { Kind: 'pkcs11' } }, another);
-  assert.partialDeepStrictEqual(seal.slots, [{ construction: 'xaes-256-gcm' }]);
+  await reopen(await changeSeal(first, { change: 'rotate' }, settings), token);
+  await reopen(first, token);
+  assert.deepEqual(keysIn(token), ['lockholm-seal']);
 });
 
 test('a wrong PIN or a missing mechanism fails the check with its cure, and leaves no key', async () => {

@@ -28,7 +28,7 @@ test('each connection needs the PIN, a refused one is not tried again, and the b
   const wrong = await connect();
   await right.call('login', { pin: token.pin, isEntered: true });
   await right.call('generateKey', { label: 'key' });
-  const request = { label: 'key', construction: 0, plaintext: Buffer.from('text'), aad: Buffer.from('aad') };
+  const request = { label: 'key', plaintext: Buffer.from('text'), aad: Buffer.from('aad') };
   await assert.rejects(wrong.call('encrypt', request), { code: 'not-allowed' });
   for (let tries = 0; tries < 3; tries += 1) {
     await assert.rejects(wrong.call('login', { pin: 'wrong-pin', isEntered: false }), {

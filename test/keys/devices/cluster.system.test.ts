@@ -21,7 +21,7 @@ const folder = mkdtempSync(join(tmpdir(), 'lockholm-devices-'));
 const token = createToken('softhsm');
 const devices = join(folder, 'devices.yaml');
 writeFileSync(devices, JSON.stringify({ safe: entryOf(token), foreign: foreignEntry(token) }));
-const machine = await startHsmMachine(join(folder, 'hsms'), undefined, ['--devices', devices]);
+const machine = await startHsmMachine(join(folder, 'hsms'), undefined, { args: ['--devices', devices] });
 const server = await startServer({ args: withHsmsAt(machine) });
 const user = new HsmUser(server);
 after(async () => {

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { wrapMaterial } from '../../../src/base/crypto/import-wrapping.ts';
-import { materialId } from '../../../src/keys/engine/material-ids.ts';
 import { encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { keyBinding } from '../../support/bindings.ts';
 import { localEngine } from '../../support/local-engine.ts';
@@ -25,17 +24,17 @@ async function freshEngine(dev: boolean) {
 
 type LocalEngine = Awaited<ReturnType<typeof freshEngine>>;
 
-async function importInto({ call }: LocalEngine, known: string[] = []) {
+async function importInto({ call }: LocalEngine) {
   const importKey = await call('createImportKey', { binding: encodeBinding(wrapping) });
   const { token, materialId: id } = await call('importMaterial', {
     binding: encodeBinding(imported),
     importBinding: encodeBinding({ ...wrapping, materialId: importKey.publicKeyHash }),
     importToken: importKey.token,
     wrapped: wrapMaterial(importKey.publicKey, Buffer.from(material)),
-    known,
-    existing: known.length > 0,
+    known: [],
+    existing: false,
   });
-  return { id, token, binding: encodeBinding({ ...imported, materialId: id }) };
+  return { token, binding: encodeBinding({ ...imported, materialId: id }) };
 }
 
 async function decryptElsewhere(dev: boolean): Promise<string> {
@@ -49,12 +48,6 @@ async function decryptElsewhere(dev: boolean): Promise<string> {
 test('the same key id and material decrypt on another server only under --dev', async () => {
   assert.equal(await decryptElsewhere(true), 'hello');
   await assert.rejects(decryptElsewhere(false), { code: 'invalid-ciphertext' });
-});
-
-test('material that version 0.3.0 imported under --dev can be imported again', async () => {
-  const engine = await freshEngine(true);
-  const earlier = materialId(engine.domain.state.materialIdKey, imported.keyId, material);
-  assert.equal((await importInto(engine, [earlier])).id, earlier);
 });
 
 test('the engine of a real server refuses chosen material', async () => {

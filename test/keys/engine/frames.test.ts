@@ -22,12 +22,7 @@ interface ErrorCase {
   readonly message: string;
   readonly frame: string;
 }
-/** A body as version 0.4.0 encodes it: with values in the fields that are now retired, and without. */
-interface RetiredCase extends Pick<Case, 'message' | 'side'> {
-  readonly used: string;
-  readonly unused: string;
-}
-const vectors = readVectors<{ frames: Case[]; errors: ErrorCase[]; retired: RetiredCase[] }>('engine-frames');
+const vectors = readVectors<{ frames: Case[]; errors: ErrorCase[] }>('engine-frames');
 
 interface Frame {
   readonly id: number;
@@ -59,7 +54,7 @@ const plain = (value: Record<string, unknown>): Record<string, unknown> =>
   );
 
 test('there are vectors of frames', () => {
-  assert.deepEqual([vectors.frames.length, vectors.errors.length, vectors.retired.length], [6, 1, 18]);
+  assert.deepEqual([vectors.frames.length, vectors.errors.length], [6, 1]);
 });
 
 for (const vector of vectors.frames) {
@@ -81,18 +76,6 @@ for (const vector of vectors.frames) {
     reader.end();
   });
 }
-
-test('a server or a key host of 0.4.0 understands the frames of this version, and is understood', () => {
-  for (const { message, side, used, unused } of vectors.retired) {
-    const field = table[message]?.[side] ?? assert.fail(message);
-    const reader = new Reader(hex(used));
-    const value = field.read(reader);
-    reader.end();
-    const writer = new Writer();
-    field.write(writer, value);
-    assert.equal(writer.take().toString('hex'), unused, message);
-  }
-});
 
 for (const vector of vectors.errors) {
   test(`frame vector: ${vector.name}`, () => {
@@ -173,7 +156,6 @@ test('a batch is erased once taken', () => {
 
 test('decoders round-trip encoded data, and throw only FrameError on random input', () => {
   const random = seeded('bodies');
-  const lossy = new Set(vectors.retired.map(({ message, side }) => table[message]?.[side]));
   for (let round = 0; round < rounds(4000); round += 1) {
     const message = random.pick(Object.values(table));
     const field = random.pick([message.request, message.reply]);
@@ -193,8 +175,8 @@ test('decoders round-trip encoded data, and throw only FrameError on random inpu
     const writer = new Writer();
     field.write(writer, value);
     const again = writer.take();
-    // Text is read leniently: bytes that are no UTF-8 do not come back as they were. Nor do retired fields.
-    if (!lossy.has(field) && noise.every((byte) => byte < 0x80)) assert.deepEqual(again, noise);
+    // Text is read leniently: bytes that are no UTF-8 do not come back as they were.
+    if (noise.every((byte) => byte < 0x80)) assert.deepEqual(again, noise);
     field.read(new Reader(again));
   }
 });

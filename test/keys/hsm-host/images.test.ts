@@ -22,6 +22,7 @@ import type { StoredImage } from '../../../src/server/services/cloudhsm/images/i
 import { RemoteImages } from '../../../src/server/services/cloudhsm/images/remote-images.ts';
 import { SpareImages } from '../../../src/server/services/cloudhsm/images/spare-images.ts';
 import type { ClusterRecord } from '../../../src/server/services/cloudhsm/index.ts';
+import { developmentSample } from '../../support/development-hosts.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import vectors from '../../vectors/hsm-image.json' with { type: 'json' };
 
@@ -87,16 +88,32 @@ test('a file of the backup folder is not replaced by another cluster with the sa
   assert.deepEqual(await readFile(join(folder.path, clusterId)), backupOf('the tenant’s', 'two keys'));
 });
 
-test('a host with an older protocol version is refused, and the error says why', async (t) => {
+test('a backup of a development version in the backup folder is never overwritten', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const sample = await readFile(developmentSample('hsm-backup'));
+  const path = join(folder.path, 'cluster-a');
+  await writeFile(path, sample);
+  const images = new Images({ kind: 'folder', folder: folder.path }, new BackupFiles(folder.path));
+  const facts = { clusterId: 'cluster-a', clusterCertificate: '', wraps: [] };
+  const backup = formatBackupHeader(facts, createSecretKey(Buffer.alloc(32)));
+  await assert.rejects(images.copyToFolder(backup), { code: 'refused', message: /development version/ });
+  assert.deepEqual(await readFile(path), sample);
+});
+
+test('a host with another protocol version is refused, and both ends say why', async (t) => {
   const key = Buffer.alloc(32, 1);
-  const kind = { ...HSM_HOST, version: 3 };
-  const listener = new ServerListener({ kind, key, log: () => undefined, requestPair: () => assert.fail() });
+  const kind = { ...HSM_HOST, version: HSM_HOST.version - 1 };
+  const logged = Promise.withResolvers<unknown>();
+  const log = (_event: string, facts: unknown) => logged.resolve(facts);
+  const listener = new ServerListener({ kind, key, log, requestPair: () => assert.fail() });
   const port = await listener.listen({ host: '127.0.0.1', port: 0 });
   t.after(() => listener.close());
   await assert.rejects(
     connectToHost({ host: '127.0.0.1', port }, { psk: key, identity: serverIdentity('server') }),
     /version of Lockholm that is not compatible/,
   );
+  assert.match(JSON.stringify(await logged.promise), /Run the same version on both machines/);
 });
 
 /** A cluster on a machine with a recovery key, whose host answers every request with `call`. */

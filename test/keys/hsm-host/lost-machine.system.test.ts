@@ -22,7 +22,13 @@ import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
-import { type HsmMachine, startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
+import {
+  type HsmMachine,
+  type HsmMachineOptions,
+  restoreHsmMachine,
+  startHsmMachine,
+  withHsmsAt,
+} from '../../support/hsm-machine.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
@@ -55,19 +61,27 @@ async function shell(home: string, script: string): Promise<string> {
 }
 
 const machines: HsmMachine[] = [];
-async function startMachine(home: string, args: readonly string[], address?: string): Promise<HsmMachine> {
+async function startMachine(home: string, options: HsmMachineOptions, address?: string): Promise<HsmMachine> {
   await mkdir(path(home), { recursive: true });
-  const machine = await startHsmMachine(
-    path(home, 'hsms'),
-    address ?? (await freeAddress()),
-    args,
-    envOf(home),
-  );
+  const machine = await startHsmMachine(path(home, 'hsms'), address ?? (await freeAddress()), {
+    ...options,
+    env: envOf(home),
+  });
   machines.push(machine);
   return machine;
 }
 
-let operators = await startMachine('operator-1', ['--backup-to-server']);
+async function restoreMachine(home: string, flags: readonly string[], address?: string) {
+  await mkdir(path(home), { recursive: true });
+  const restore = ['--profile', 'shop', '--restore', path('safe'), ...flags];
+  const listen = address ?? (await freeAddress());
+  const machine = await restoreHsmMachine(path(home, 'hsms'), listen, restore, envOf(home));
+  machines.push(machine);
+  return machine;
+}
+
+const TO_SERVER = { backupTarget: { kind: 'server' } } as const;
+let operators = await startMachine('operator-1', TO_SERVER);
 const { hsmPort } = operators;
 await writeFile(path('server.yaml'), 'hsm-allow-list: [127.0.0.1]\n');
 await shell('server-home', 'lockholm backup init repository');
@@ -93,7 +107,7 @@ const clientOf = async (profile: string) =>
   new ApiClient(await loadProfile({ data, profile }, envOf('server-home')));
 const shop = await clientOf('shop');
 const bank = await clientOf('bank');
-const SHOP = ['--profile', 'shop'];
+const SHOP = { profile: 'shop' };
 
 /** Creates a key, and returns a function that checks that its ciphertext still decrypts. */
 async function useNewKey(api: ApiClient): Promise<() => Promise<void>> {
@@ -148,7 +162,7 @@ test('wrong secrets for a lost machine give one sentence, and change nothing', a
     recoveryKey: ['AGE-SECRET-KEY-1', /^lockholm: .* is damaged, or is not a recovery key.\n$/],
   } as const;
   await waitFor('the loss', async () => (await machinesOf(shop)).find(({ Connected }) => !Connected));
-  const restore = 'lockholm hsm host --profile shop --data second/hsms --restore';
+  const restore = 'lockholm init --as tenant-hsm-host --profile shop --folder second/site --restore';
   const name = `${clusterId}.txt`;
   const right = readSecretsFile(path('safe', name)) ?? assert.fail();
   for (const [member, [content, message]] of Object.entries(faults)) {
@@ -183,8 +197,9 @@ test('a key that was seconds old outlasts a move to a bucket and a rotation, and
     async () => (await shop.call(own, 'GetHsmImage', { ClusterId: clusterId })).Image,
   );
 
-  machine = await startMachine('second', [...SHOP, '--restore', path('safe'), '--yes']);
-  assert.match(machine.output(), /The key store vault is CONNECTED/);
+  const second = await restoreMachine('second', ['--yes']);
+  machine = second;
+  assert.match(second.restored, /The key store vault is CONNECTED/);
   await decrypts();
   await (await useNewKey(shop))();
   assert.match(await status(), /marked as lost\. Its machine may still have the keys/);
@@ -199,8 +214,9 @@ test('a key that was seconds old outlasts a move to a bucket and a rotation, and
 
 test('the command can be repeated, and then only unlocks', async () => {
   await machine.kill();
-  machine = await startMachine('second', [...SHOP, '--restore', path('safe')], machine.address);
-  assert.doesNotMatch(machine.output(), /Restoring|Creating an HSM/);
+  const second = await restoreMachine('second', [], machine.address);
+  machine = second;
+  assert.doesNotMatch(second.restored, /Restoring|Creating an HSM/);
   await decrypts();
 });
 
@@ -226,7 +242,9 @@ test('a machine without a recovery key keeps creating keys, and is reported as n
 
 test('a tenant that declines restores from its own folder, also if the store was left disconnecting', async () => {
   await machine.stop();
-  machine = await startMachine('second', [...SHOP, '--backup-folder', path('nas')], machine.address);
+  await mkdir(path('nas'));
+  const backupTarget = { kind: 'folder', folder: path('nas') } as const;
+  machine = await startMachine('second', { ...SHOP, backupTarget }, machine.address);
   await shell('second', 'lockholm key-store restore vault --secrets safe --profile shop');
   const newest = await useNewKey(shop);
   await machine.kill();
@@ -249,10 +267,11 @@ test('a tenant that declines restores from its own folder, also if the store was
   );
   await shell('laptop', `lockholm machine mark-lost ${lost.MachineId} --profile shop --yes`);
   await shell('laptop', 'lockholm key-store disconnect vault --profile shop');
-  machine = await startMachine('third', [...SHOP, '--restore', path('safe'), '--backup-folder', path('nas')]);
+  const third = await restoreMachine('third', ['--backup-folder', path('nas')]);
+  machine = third;
   await shell(
     'third',
-    /lockholm key-store connect .*/.exec(machine.output())?.[0] ?? assert.fail(machine.output()),
+    /lockholm key-store connect .*/.exec(third.restored)?.[0] ?? assert.fail(third.restored),
   );
   await Promise.all([decrypts(), newest()]);
 });
@@ -306,7 +325,7 @@ test("after the operator's host is lost, one command of the operator and one of 
 
   const former = operators;
   await Promise.all([former.kill(), server.stop(), rm(path('bank'), { recursive: true })]);
-  operators = await startMachine('operator-2', ['--backup-to-server']);
+  operators = await startMachine('operator-2', TO_SERVER);
   server = await start();
   await waitFor(
     'the new host',
@@ -317,7 +336,7 @@ test("after the operator's host is lost, one command of the operator and one of 
     /keeps the keys in the server's backup/,
   );
   // With the unlock code, the whole image would yield keys that are not extractable.
-  const greedy = await startMachine('bank-machine', ['--profile', 'bank', '--backup-to-server']);
+  const greedy = await startMachine('bank-machine', { profile: 'bank', ...TO_SERVER });
   await assert.rejects(
     bank.call(own, 'RestoreHsm', {
       ClusterId,
@@ -333,7 +352,7 @@ test("after the operator's host is lost, one command of the operator and one of 
   await decrypts();
 
   await server.stop();
-  operators = await startMachine('operator-1', []);
+  operators = await startMachine('operator-1', {});
   server = await start();
   await waitFor('the refusal', async () => {
     const { HsmClusters } = await callOperator(data, 'GetStatus', {});

@@ -1,4 +1,4 @@
-/** Several nodes on PostgreSQL with one `lockholm hsm host`. The tests run in their order. */
+/** Several nodes on PostgreSQL with one HSM host. The tests run in their order. */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ await requirePrograms('postgres');
 const folder = await temporaryFolder();
 const [postgres, machine] = await Promise.all([
   startPostgres(),
-  startHsmMachine(join(folder.path, 'hsms'), 'localhost:0', ['--backup-to-server']),
+  startHsmMachine(join(folder.path, 'hsms'), 'localhost:0', { backupTarget: { kind: 'server' } }),
 ]);
 const repository = join(folder.path, 'repository');
 await initRepository(repository, 'repository');
@@ -59,7 +59,7 @@ test('every node connects to a machine that a tenant adds through one, and forge
   const config = join(folder.path, 'config');
   await writeFile(config, `[default]\nregion = us-east-1\nendpoint_url = ${follower.endpoint}\n`);
   const env = { HOME: folder.path, AWS_CONFIG_FILE: config, AWS_SHARED_CREDENTIALS_FILE: credentialsFile };
-  const own = await startHsmMachine(join(folder.path, 'own'), '127.0.0.1:0', ['--profile=default'], env);
+  const own = await startHsmMachine(join(folder.path, 'own'), '127.0.0.1:0', { profile: 'default', env });
   t.after(() => own.stop());
   const api = new ApiClient({
     endpoint: new URL(leader.endpoint),

@@ -1,4 +1,4 @@
-/** HSMs on another machine than the server: `lockholm hsm host`, and a server that has its key. */
+/** HSMs on another machine than the server: an HSM host, and a server that has its key. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';

@@ -17,13 +17,13 @@ interface Vectors {
 
 const vectors = readVectors<Vectors>('hsm-texts');
 
-test('the errors of an HSM on 0.5.0 get their details', () => {
+test('the errors of an HSM get their details', () => {
   assert.equal(vectors.errors.length, 8);
   for (const { code, message, detail } of vectors.errors)
     assert.deepEqual(new HsmError(code, message).detail, detail, message);
 });
 
-test('an HSM sends the texts that clients and servers on 0.5.0 recognize', () => {
+test('an HSM sends the texts that clients and servers recognize', () => {
   const sent = [
     unconfirmed(['hsm-a', 'hsm-b']).message,
     unconfirmed(['hsm-a'], KEY_STAYS).message,

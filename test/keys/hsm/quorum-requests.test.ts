@@ -84,7 +84,7 @@ test('a change that another member undoes at the same time is not reported as do
   for (const change of changes) await assert.rejects(change(), { code: 'busy' });
 });
 
-test('both slots of the superblock have the field that makes version 0.3.0 halt', async () => {
+test('both slots of the superblock have a copy of the quorum', async () => {
   const { local } = await withQuorum();
   for (const slot of ['slot-a', 'slot-b'] as const)
     assert.equal(readSuperblock(readFileSync(local.path(slot)))?.quorum?.size, 2);

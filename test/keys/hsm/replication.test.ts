@@ -1,7 +1,6 @@
 /** Replication under partitions, crashes and joins, in the simulation of ./simulation/. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { currentRelease } from './simulation/release.ts';
 import { conflicts, deleteKeyThroughB, membersOf, runConflict } from './simulation/scenarios.ts';
 import { createInitialCluster, runSeed, Simulation, useSimulatedMachines } from './simulation/simulation.ts';
 
@@ -11,8 +10,8 @@ const SEEDS = 12;
 
 const machines = useSimulatedMachines();
 after(() => machines[Symbol.dispose]());
-const initial = await createInitialCluster(currentRelease);
-const start = () => Simulation.start(0, initial, [currentRelease]);
+const initial = await createInitialCluster();
+const start = () => Simulation.start(0, initial);
 
 for (const [name, conflict] of Object.entries(conflicts))
   test(`after a partition, ${name}`, async () => {
@@ -24,7 +23,7 @@ test('the removal of a member wins over the identity that it records after joini
   await using simulation = await start();
   const { cluster, clients } = simulation;
   const [a, b, c] = membersOf(simulation);
-  const joining = await cluster.start('hsm-new', currentRelease);
+  const joining = await cluster.start('hsm-new');
   await clients.approve(b, joining);
   await cluster.deliverAll();
   for (const other of [b, c, joining]) cluster.partition(a, other);
@@ -65,7 +64,7 @@ test('a member gets a revocation that its position has passed in an interrupted 
   await cluster.deliverAll();
   assert.equal(c.state, 'crashed');
   cluster.retire(a);
-  const restarted = await cluster.start(c.id, currentRelease, c.saved);
+  const restarted = await cluster.start(c.id, c.saved);
   assert.equal(restarted.vault.sequence(b.id), b.vault.sequence(b.id));
   assert.notDeepEqual(restarted.vault.get('user', 'alice'), b.vault.get('user', 'alice'));
   cluster.heal(b, restarted);
@@ -74,5 +73,5 @@ test('a member gets a revocation that its position has passed in an interrupted 
 });
 
 test('random partitions, crashes, joins and changes violate no invariant', async () => {
-  for (let seed = 1; seed <= SEEDS; seed += 1) await runSeed(seed, initial, [currentRelease]);
+  for (let seed = 1; seed <= SEEDS; seed += 1) await runSeed(seed, initial);
 });

@@ -272,7 +272,7 @@ test('the record of a key in a device has only its label, and unknown types of m
     lineage: '',
     checkValue: NONE,
   };
-  const material = { type: 'device', label: 'outside', construction: 'aes-gcm' } as const;
+  const material = { type: 'device', label: 'outside' } as const;
   assert.deepEqual(decodeValue('key', encodeValue('key', { ...key, material })).material, material);
   const unknown = encodeValue('key', { ...key, material: { type: 'none' } }).with(-1, 99);
   assert.throws(() => decodeValue('key', unknown), /unknown type of material/);

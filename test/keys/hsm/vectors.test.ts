@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
-import { createSecretKey, X509Certificate } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createSecretKey, hash, X509Certificate } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { readBackupHeader } from '../../../src/keys/hsm/backup/header.ts';
 import { decodeValue, encodeValue } from '../../../src/keys/hsm/files/objects.ts';
 import { openMessage } from '../../../src/keys/hsm/keys/message-cipher.ts';
 import { objectOf } from '../../../src/keys/hsm/objects/object.ts';
@@ -18,6 +17,7 @@ import {
 import { readReceipt } from '../../../src/keys/hsm/protocol/receipts.ts';
 import { formatCode, parseCode } from '../../../src/keys/hsm/unlock/code.ts';
 import { openWithHost, openWithUnlockKey, unlockKeyOf } from '../../../src/keys/hsm/unlock/wraps.ts';
+import { contentsOf, copySample, developmentSample } from '../../support/development-hosts.ts';
 import { HostedHsm } from '../../support/hsm-host.ts';
 import { readVectors } from '../../support/vectors.ts';
 
@@ -37,7 +37,6 @@ interface Vectors {
   };
   readonly backup: {
     readonly blob: string;
-    readonly earlierBlob: string;
     readonly clusterCertificate: string;
     readonly hostSecret: string;
     readonly keys: number;
@@ -70,7 +69,7 @@ test('the format of unlock codes is unchanged, and typing errors are detected', 
   }
 });
 
-test('old wraps of the storage key and old messages can be decrypted', () => {
+test('the vectors of wrapped storage keys and of messages can be decrypted', () => {
   const { hostWrap, unlockWrap, message } = kept;
   const host = createSecretKey(bytes(hostWrap.hostSecret));
   const byHost = openWithHost(host, { kind: 1, data: bytes(hostWrap.sealed) });
@@ -96,7 +95,7 @@ test('records of keys keep their bytes and their attributes, defaults included',
   }
 });
 
-test('an old receipt is valid', () => {
+test('the vector of a receipt is valid', () => {
   const { anchor, receipt, type, handle, lineage } = kept.receipt;
   const stated = readReceipt(bytes(receipt), new X509Certificate(anchor));
   assert.ok(stated.type === 'export');
@@ -104,22 +103,25 @@ test('an old receipt is valid', () => {
 });
 
 test('a renewed cluster keeps its bytes, and its receipts verify under the new CA alone', () => {
-  const { cluster, hash, receipt } =
-    readVectors<Record<'cluster' | 'hash' | 'receipt', string>>('hsm-renewal');
+  const {
+    cluster,
+    hash: expected,
+    receipt,
+  } = readVectors<Record<'cluster' | 'hash' | 'receipt', string>>('hsm-renewal');
   const value = decodeValue('cluster', bytes(cluster));
   assert.equal(encodeValue('cluster', value).toString('base64'), cluster);
   const renewal = value.renewal ?? assert.fail('no renewal');
-  assert.equal(renewalHash(renewal), hash);
+  assert.equal(renewalHash(renewal), expected);
   const family = keyFingerprintOf(parseCertificate(value.certificate));
   const under = (anchor: string) => readReceipt(bytes(receipt), parseCertificate(anchor), family);
   assert.equal(under(renewal.trustAnchor).type, 'export');
   assert.throws(() => under(value.trustAnchor), { code: 'untrusted' });
   const [pem = ''] =
     /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/.exec(`${bytes(receipt)}`) ?? [];
-  assert.equal(renewalIn(parseCertificate(pem)), hash);
+  assert.equal(renewalIn(parseCertificate(pem)), expected);
 });
 
-test('an old store and its audit log can be opened', async () => {
+test('the vector of a store and its audit log can be opened', async () => {
   const { hsmId, clusterId, mark, files, keys, users } = kept.store;
   const own = join(folder, 'store');
   mkdirSync(own);
@@ -131,10 +133,6 @@ test('an old store and its audit log can be opened', async () => {
   await hsm.start();
   const told = await hsm.describe();
   assert.deepEqual([told.state, told.keys, told.users], ['active', keys, users]);
-});
-
-test('a backup of version 1, which has no MAC, is refused', () => {
-  assert.throws(() => readBackupHeader(bytes(kept.backup.earlierBlob), () => undefined), /supported format/);
 });
 
 test('the vector of a backup can be restored', async () => {
@@ -149,4 +147,54 @@ test('the vector of a backup can be restored', async () => {
   await hsm.asked.call('restore', { clusterCertificate });
   const told = await hsm.describe();
   assert.deepEqual([told.state, told.keys, told.users], ['active', keys, users]);
+});
+
+/** Starts an HSM on a store, and asserts that it halts for this reason and leaves its files as they are. */
+async function assertHalts(own: string, records: number, reason: RegExp): Promise<void> {
+  const before = contentsOf(own);
+  const ids = { hsmId: 'hsm-sample23456', clusterId: 'cluster-sample23456' };
+  const hsm = new HostedHsm({ ...ids, folder: own, bootstrap: 'first' });
+  hsms.push(hsm);
+  hsm.mark = { ...hsm.mark, records };
+  await hsm.start();
+  const told = await hsm.describe();
+  assert.equal(told.state, 'halted');
+  assert.match(told.reason, reason);
+  await hsm.stop();
+  assert.deepEqual(contentsOf(own), before);
+}
+
+// With a rollback mark, an unreadable store counts as tampering. Without one, it counts as empty.
+for (const records of [0, 1])
+  test(`a store of a development version is neither erased nor replaced (mark ${records})`, () =>
+    assertHalts(
+      copySample('hsm-store', join(folder, `development-${records}`)),
+      records,
+      /was written by a development version.* Nothing was changed\.$/,
+    ));
+
+test('a store of a newer version is refused', () => {
+  const own = copySample('hsm-store', join(folder, 'newer'));
+  for (const name of ['slot-a', 'slot-b']) {
+    const slot = Buffer.concat([Buffer.from('LKHSMSB1'), Buffer.of(0, 0, 0, 1, 200)]);
+    writeFileSync(join(own, name), Buffer.concat([slot, hash('sha256', slot, 'buffer')]));
+  }
+  return assertHalts(own, 1, /was written by a newer version/);
+});
+
+test('a backup of a development version or of a newer version is not restored', async () => {
+  const own = join(folder, 'not-restored');
+  const hsm = new HostedHsm({ hsmId: 'hsm-3', clusterId: 'cluster-3', folder: own, bootstrap: 'restore' });
+  hsms.push(hsm);
+  await hsm.start();
+  const sample = readFileSync(developmentSample('hsm-backup'));
+  const { clusterCertificate } = kept.backup;
+  for (const [part, message] of [
+    [sample, /written by a development version/],
+    [sample.with('LKHSMBK1'.length, 200), /written by a newer version/],
+  ] as const) {
+    await hsm.asked.call('writeBackup', { part });
+    await assert.rejects(hsm.asked.call('restore', { clusterCertificate }), { code: 'refused', message });
+  }
+  assert.equal((await hsm.describe()).state, 'restoring');
 });

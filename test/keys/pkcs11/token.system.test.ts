@@ -91,26 +91,6 @@ test('a key that is extractable or too short is refused', () => {
   });
 });
 
-for (const kind of ['softhsm', 'nss'] as const)
-  test(`AES-GCM in ${kind} repeats no IV, and tells an altered message from a failure`, () => {
-    using device = createToken(kind);
-    device.tool('--keygen', '--key-type', 'AES:32', '--label', 'earlier', '--sensitive', '--private');
-    const find = (session: TokenSession) =>
-      session.findKey({ label: 'earlier', construction: 'aes-gcm' }) ?? assert.fail();
-    const encryptTwo = (session: TokenSession) => [1, 2].map(() => find(session).encrypt(text, aad));
-    const all = [1, 2].flatMap(() => loggedIn(device, encryptTwo));
-    assert.equal(new Set(all.map((each) => each.toString('hex', 0, 12))).size, 4);
-    assert.throws(() => loggedIn(device, encryptTwo, { generatesIv: true }), /does not generate IVs/);
-    loggedIn(device, (session) => {
-      const cipher = find(session);
-      const [sealed = Buffer.of()] = all;
-      assert.equal(cipher.decrypt(sealed.subarray(1), aad), undefined);
-      assert.deepEqual(cipher.decrypt(sealed, aad), text);
-      session.destroyKey('earlier');
-      assert.throws(() => cipher.decrypt(sealed, aad), { code: 'failed' });
-    });
-  });
-
 test('a wrong label or module, and a token that is gone, are named', () => {
   using device = createToken('softhsm');
   assert.throws(() => loggedIn(device, () => 0, { token: 'other' }), { code: 'no-token' });

@@ -52,7 +52,7 @@ const put = (id: string, secretsOn: SecretsHistory, more = {}) =>
     retentionDays: 90,
     created: 0,
     elsewhere: 'own',
-    machineNames: ['own'],
+    machines: [{ id: 'own', names: ['own'], since: 0 }],
     hsms: [{ id: `hsm-of-${id}`, state: 'ACTIVE', created: 0 }],
     secretsOn,
     ...more,
@@ -92,7 +92,7 @@ test('an answer that relies on secrets being kept off the server says so', async
 });
 
 test('the seal is a finding only for keys that it opens', async () => {
-  await put(FIRST, { server: 1 }, { elsewhere: undefined });
+  await put(FIRST, { server: 1 }, { elsewhere: undefined, machines: undefined });
   const { Arn } = (await kms.call('CreateKey')).KeyMetadata;
   for (const [name, expected] of [
     [FIRST, 'HSM secrets on disk'],

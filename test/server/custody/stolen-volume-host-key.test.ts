@@ -5,6 +5,7 @@ import { Collector } from '../../../src/server/custody/collect/collector.ts';
 import { theftReport } from '../../../src/server/custody/theft/report.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import {
+  enrollVolumeHost,
   recordHostKey,
   registeredVolumeHosts,
   replaceHost,
@@ -21,8 +22,7 @@ test('after a theft, the thief reads a new volume until its host has a new pre-s
     await rows.commit(await reportTheft(rows, clock.time - 2000));
     await recordStolenSealEnded(rows, async () => ({ rotated: clock.time - 1000 }));
   }
-  // The theft was reported under 0.4.0, which recorded no keys.
-  await overwriteRow(rows, 'setting', 'volume-host', { id: 'host', names: ['volumes'] });
+  await enrollVolumeHost(rows, 'host', 'volumes', 0);
   await steal();
   const created = clock.time;
   await overwriteRow(rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'later', created });

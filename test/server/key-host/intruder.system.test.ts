@@ -138,7 +138,7 @@ test('with a key host, root finds no secret, and signs only until it is cut off'
   await t.test('after the cut-off, neither it nor the server can sign', async () => {
     await engine.call('loadDomain', { blob });
     await engine.call('sign', forgery);
-    assert.equal((await lockholm(['key', 'cut-off', '--data', host.data])).code, 0);
+    assert.equal((await lockholm(['machine', 'cut-off', '--data', host.data])).code, 0);
     const refused = assert.rejects(engine.call('sign', forgery), { code: 'unavailable' });
     const request = { KeyId: signer.facts.keyId, Message, SigningAlgorithm: 'ECDSA_SHA_256' };
     assert.ok((await anyCaller(server)('kms:Sign', request)).status >= 500);

@@ -22,7 +22,14 @@ test('seal move does not erase the key host’s own seal, which it reaches by an
   mkdirSync(data, { mode: 0o700 });
   symlinkSync(dirname(host.path), link);
   writeFileSync(config, `data: ${data}\nseal: ${join(link, 'seal')}\n`, { mode: 0o600 });
-  const { stderr } = await lockholm(['seal', 'move', '--config', config, ...host.serverArgs, '--yes']);
+  const { stderr } = await lockholm([
+    'seal',
+    'move',
+    '--config',
+    config,
+    ...(await host.moveArgs()),
+    '--yes',
+  ]);
   assert.match(stderr, /The key host runs on this machine, and uses \S+ itself/);
   assert.ok(existsSync(host.path));
 });
@@ -34,7 +41,7 @@ test('seal move erases nothing unless the key host has this seal, no copy would 
   mkdirSync(data, { mode: 0o700 });
   writeFileSync(config, `data: ${data}\nseal: ${own.path}\n`, { mode: 0o600 });
   const move = async (...more: string[]) =>
-    (await lockholm(['seal', 'move', '--config', config, ...host.serverArgs, ...more])).stderr;
+    (await lockholm(['seal', 'move', '--config', config, ...(await host.moveArgs()), ...more])).stderr;
   assert.match(await move('--yes'), /is not a current copy/);
   rmSync(own.path);
   copyFileSync(host.path, own.path);

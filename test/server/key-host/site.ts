@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Log } from '../../../src/base/wire/process-log.ts';
+import { createCode } from '../../../src/keys/hosts/enrollment.ts';
 import { createSeal } from '../../../src/keys/seal/create.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import { KeyHostClient, type KeyHostOptions } from '../../../src/server/key-host/client.ts';
@@ -68,6 +69,11 @@ export async function startHost(createdOn: 'server' | 'key-host' = 'key-host') {
     events,
     record,
     serverArgs: ['--key-host', `127.0.0.1:${address.port}`, '--key-host-key', keyFile],
+    /** Returns the flags with which `seal move` names this host, with a new enrollment code. */
+    moveArgs: async () => [
+      '--machine',
+      `key-host@127.0.0.1:${address.port}/${await createCode(file.folder)}`,
+    ],
     running: () => running,
     client,
     async connect(options: Partial<KeyHostOptions> = {}): Promise<KeyHostClient> {

@@ -51,7 +51,7 @@ async function rotate(...families: string[]) {
   await seal.call({ call: 'finish-rotation', families });
 }
 
-test('a seal of version 2 has the documented format', () => {
+test('a seal with slots has the documented format', () => {
   writeFileSync(path, JSON.stringify(vector.seal));
   const { seal: read } = loadSeal(path);
   for (const keys of [

@@ -131,7 +131,6 @@ test('the file of devices is read strictly, and an account keeps its zeros', () 
   const devicesOf = (devices: string) => loadSettings({ flags: { devices }, env: {}, cwd: folder }).devices;
   assert.equal(devicesOf(devicesFile('a'))[0]?.account, '000000000007');
   assert.throws(() => devicesOf(devicesFile('a', ', pin: 1234')), /has no setting "pin"/);
-  assert.throws(() => devicesOf(devicesFile('a', ', generates-iv: maybe')), /true or false/);
   assert.throws(() => devicesOf(devicesFile('Upper')), /lower-case/);
   assert.throws(() => devicesOf('missing.yaml'), /ENOENT/);
   const shared = devicesFile('a', '}\nb: {module: /m.so, token: t, account: 000000000008');

@@ -11,7 +11,7 @@ import { claimHsmHome } from '../../../src/server/supervisor/hsm-home.ts';
 const [LOG, MARK] = ['hsm/hsm-aaaaaaaaaaa/log', 'hsm-marks/hsm-aaaaaaaaaaa'];
 const HOME = 'data-hsm-files';
 
-/** Creates a data folder as 0.4.0 left it. */
+/** Creates a data folder that has the files of an HSM. */
 function earlierServer(t: TestContext) {
   const cwd = fs.mkdtempSync(join(tmpdir(), 'lockholm-'));
   t.after(() => fs.rmSync(cwd, { recursive: true }));

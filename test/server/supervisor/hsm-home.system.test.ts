@@ -31,7 +31,7 @@ async function run(...args: readonly string[]): Promise<string> {
 
 mkdirSync(path('seal'), 0o700);
 await lockholm(['backup', 'init', path('backup')]);
-// This is where 0.4.0 kept the files.
+// The files start in the data folder.
 let server = await start('--hsm-files', path('data'));
 const user = new HsmUser(server);
 after(async () => {

@@ -25,7 +25,7 @@ import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
-import { startHsmMachine } from '../../support/hsm-machine.ts';
+import { restoreHsmMachine, startHsmMachine } from '../../support/hsm-machine.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
@@ -104,12 +104,10 @@ const server = await startServer({
   isUnready: true,
 });
 await run('lockholm account create --name shop --out shop.join --data server\nlockholm login shop.join');
-const startMachine = async (name: string, flags: readonly string[] = [], env = {}) =>
-  startHsmMachine(path(name), await freeAddress(), ['--profile', 'shop', ...flags], {
-    ...envOf('admin'),
-    ...env,
-  });
-let machine = await startMachine('first');
+let machine = await startHsmMachine(path('first'), await freeAddress(), {
+  profile: 'shop',
+  env: envOf('admin'),
+});
 after(async () => {
   await Promise.all([server.stop(), machine.stop()]);
   await folder.remove();
@@ -317,22 +315,24 @@ test('the keeper gets a new unlock code, which is in no file of an administrator
 test('after the loss of the machine, the host keeps running until the quorum approves the rest', async () => {
   await machine.kill();
   const flags = ['--restore', path('admin', 'lockholm-secrets'), '--user', 'bob', '--yes'];
-  machine = await startMachine('second', flags, {
-    LOCKHOLM_HSM_UNLOCK_CODE: unlockCode,
-    LOCKHOLM_HSM_PASSWORD: passwords.get('bob'),
-  });
-  const [finish = ''] = await waitFor(
-    'the advice',
-    async () => /lockholm key-store restore .*/.exec(machine.output()) ?? undefined,
+  const second = await restoreHsmMachine(
+    path('second'),
+    await freeAddress(),
+    ['--profile', 'shop', ...flags],
+    {
+      ...envOf('admin'),
+      LOCKHOLM_HSM_UNLOCK_CODE: unlockCode,
+      LOCKHOLM_HSM_PASSWORD: passwords.get('bob') ?? '',
+    },
   );
-  assert.equal(approvalsIn(machine.output()).length, 2, machine.output());
+  machine = second;
+  const { restored } = second;
+  const [finish = ''] = /lockholm key-store restore .*/.exec(restored) ?? assert.fail(restored);
+  assert.equal(approvalsIn(restored).length, 2, restored);
   const { CustomKeyStores = [] } = await api.call(kms, 'DescribeCustomKeyStores', {});
   assert.notEqual(CustomKeyStores[0]?.ConnectionState, 'DISCONNECTED');
 
-  assert.match(
-    await approveAs('carol', machine.output()),
-    /password of the crypto-user kmsuser.*into the cluster/s,
-  );
+  assert.match(await approveAs('carol', restored), /password of the crypto-user kmsuser.*into the cluster/s);
   assert.match(await run(finish, { home: 'admin' }), /The key store vault is CONNECTED/);
   await encrypt('alias/papers');
   assert.equal((await readdir(path('second', 'hsm'))).length, 2);

@@ -28,7 +28,7 @@ wrap ledger envelope || wrap ledger-restored safe || lockholm hsm key list --fil
 lockholm hsm key generate-symmetric aes --label again --usage wrap --unwrap-template extractable=true wrap-with-trusted=true
 trust again
 wrap ledger again
-lockholm hsm key unwrap aes-zero-pad --wrapping-filter attr.label=again --path ledger.again --label back
+lockholm hsm key unwrap aes-zero-pad --filter attr.label=again --data-path ledger.again --label back
 wrap back safe
 lockholm hsm key generate-symmetric aes --label leaky --usage wrap --unwrap-template extractable=true
 trust leaky`;

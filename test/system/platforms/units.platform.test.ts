@@ -86,7 +86,10 @@ test('a host of HSMs that has run by hand keeps its cluster as a service', async
   const profile = await server.run(`cat ${asTenant.env.AWS_SHARED_CREDENTIALS_FILE}`);
   await server.copyTo(hsms, '/media/safe/lockholm/ca.pem');
   await hsms.run('mkdir .aws; cat > .aws/credentials', { input: profile.replace('[default]', '[shop]') });
-  await startHost(hsms, 'lockholm hsm host --profile shop --data hsms');
+  await startHost(
+    hsms,
+    `lockholm serve --as tenant-hsm-host --machines '[{kind: server, profile: shop}]' --data hsms`,
+  );
   await hsms.run(`
     mkdir cluster; cd cluster
     AWS_PROFILE=shop bash /opt/lockholm/examples/hsm/create-cluster.sh

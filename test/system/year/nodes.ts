@@ -51,7 +51,10 @@ export class Nodes extends Site {
     this.#issueCertificate();
     this.#database = (await startPostgres({}, { folder: resolve('postgres') })).url;
     writeFileSync(key('password'), POSTGRES_PASSWORD, { mode: 0o600 });
-    await this.#volumes.start(`volume host --data data --listen ${addressOf(3)}:4570`, / keeps volumes at /);
+    await this.#volumes.start(
+      `serve --as volume-host --data data --listen ${addressOf(3)}:4570`,
+      / keeps volumes at /,
+    );
     copyFileSync(this.#volumes.path('data', 'volume-host-key'), key('volumes'));
     await this.#buckets.start(`serve --listen ${addressOf(4)}:4566 --console-listen off`, / serves http:/);
     copyFileSync(this.#buckets.path('data', 'credentials'), key('buckets'));

@@ -76,24 +76,33 @@ export class Tenant {
     const code = (await site.operator.run(`account join-code ${account}${ca}`)).stdout.trim();
     await machine.run(`login account.join --code ${code}${ca}`);
     this.#profile = await loadProfile({ data: machine.folder, profile: name }, this.#profileFiles);
+    await this.#setUpHost();
     await this.startHost();
     await this.run('key-store create vault');
     this.reconnect();
   }
 
-  startHost(flags = '', ready = / keeps HSMs at /): Promise<void> {
-    const line = `hsm host --profile ${this.name} --data hsms --listen ${this.#address}:2220`;
-    return this.machine.start(`${line} --provider nobody${flags}`, ready);
+  #setUpHost(flags = '--recovery-folder lockholm-secrets') {
+    return this.run(
+      `init --as tenant-hsm-host --folder hsms --listen ${this.#address}:2220 --provider nobody ${flags}`,
+    );
   }
 
-  /** Replaces the lost machine, with a host that runs without a service. */
+  startHost(): Promise<void> {
+    return this.machine.start('serve --config hsms/lockholm.yaml', / keeps HSMs at /);
+  }
+
+  /** Replaces the lost machine. The second run of `init` restores the HSMs into the running host. */
   async replaceMachine(): Promise<void> {
     const { machine } = this;
     const copyOf = (name: string) => resolve('copies', this.name, name);
     for (const name of KEPT) cpSync(machine.path(name), copyOf(name), { recursive: true });
     await machine.destroy();
     for (const name of KEPT) cpSync(copyOf(name), machine.path(name), { recursive: true });
-    await this.startHost(' --restore lockholm-secrets --yes', /vault is CONNECTED/);
+    const restore = '--restore lockholm-secrets --yes';
+    await this.#setUpHost(restore);
+    await this.startHost();
+    assert.match((await this.#setUpHost(restore)).stdout, /vault is CONNECTED/);
   }
 
   /** Uses new connections from now on, to any one of the servers. */

@@ -99,10 +99,10 @@ export async function serve({ data, config, hasConsole, env = {} }: ServerOption
   }
 }
 
-/** Starts `lockholm hsm host`, and returns its address. */
+/** Starts an HSM host, and returns its address. */
 export const startHsmHost = async (data: string): Promise<string> =>
   awaitOutput(
-    await start(['hsm', 'host', '--data', data, '--listen', 'localhost:0']),
+    await start(['serve', '--as', 'hsm-host', '--data', data, '--listen', 'localhost:0']),
     / keeps HSMs at (\S+) /,
   );
 

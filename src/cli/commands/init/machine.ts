@@ -13,6 +13,7 @@ import { join, resolve } from 'node:path';
 import { shareDisk } from '../../../base/files/disks.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import type { KindName } from '../../../server/platform/machines/names.ts';
+import { refuseDevelopmentHost } from '../../../server/supervisor/claim-folder.ts';
 import { type Layout, layoutFor } from '../../installation/layout.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
 import { listOf } from '../../setup/declared-answers.ts';
@@ -56,6 +57,7 @@ export async function setUpMachine(name: KindName, given: Answers, options: Mach
   const { restore, dryRun = false } = options;
   const plan = planFor(name, given, restore);
   const { kind, layout, settings } = plan;
+  refuseDevelopmentHost(settings);
   const isSetUp = restore === undefined ? existsSync(layout.unit) : neededFiles(plan).every(existsSync);
   if (!isSetUp) checkMachine(plan, restore !== undefined);
   const setUp = await lifeCycles[name].prepare(plan, options, isSetUp);

@@ -170,7 +170,7 @@ async function createProfile(
   // Existing secrets may be overwritten only after an interrupted run, which leaves a trust anchor but no
   // unlock code.
   const isInterrupted = existsSync(anchorPath(clusterId)) && !hasUnlockCode(file);
-  if ((existsSync(file) && !isInterrupted) || existsSync(join(secrets, clusterId)))
+  if (existsSync(file) && !isInterrupted)
     throw new Failure(`${resolve(secrets)} has secrets of it, so ${clusterId} is not a new cluster.`);
   const { anchor, certificate } = certifyCluster(
     clusterId,
@@ -213,13 +213,16 @@ async function findRecoveryKey(secrets: string): Promise<string | undefined> {
   return identitiesIn(text ?? '')[0];
 }
 
-/** Whether the file has an unlock code. A setup begun by version 0.4.0 keeps the code in a separate file. */
+/** Whether the file has an unlock code. Any file other than a secrets file counts as the code alone. */
 function hasUnlockCode(file: string): boolean {
   const store = readSecretsFile(file);
   return store === undefined ? existsSync(file) : store.unlockCode !== undefined;
 }
 
-/** Returns the file's content with the unlock code added. */
+/**
+ * Returns the content of the secrets file with the unlock code added. If the file has been moved away, the
+ * result is the code alone, which the HSM shows only once.
+ */
 function withUnlockCode(file: string, unlockCode: string): string {
   const store = readSecretsFile(file);
   return store === undefined ? `${unlockCode}\n` : formatSecrets({ ...store, unlockCode });

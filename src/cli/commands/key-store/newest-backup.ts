@@ -15,6 +15,7 @@ import { decryptBytes } from '../../../base/crypto/age.ts';
 import { checkBackup, checkBackupHeader, clusterOfBackup } from '../../../keys/hsm/client/backup.ts';
 import { parseCertificate } from '../../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
+import { FormatVersionError } from '../../../keys/hsm/protocol/format-version.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { allPages } from '../../client/task.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -179,6 +180,8 @@ function explainingErrors<T>(source: string, clusterId: string, open: () => T): 
     return open();
   } catch (error) {
     if (!(error instanceof HsmError)) throw error;
+    if (error instanceof FormatVersionError)
+      throw new Failure(`The backup of ${clusterId} in ${source} cannot be used: ${error.message}.`);
     throw new Failure(
       error.code === 'wrong-credential'
         ? `The unlock code is not the one that opens ${clusterId} in ${source}.`

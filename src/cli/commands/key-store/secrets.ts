@@ -3,10 +3,11 @@
  * secrets are an administrator's password, and the *unlock code*, which decrypts the HSMs' files and backups.
  */
 import { existsSync, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { developmentDataMessage } from '../../../base/development-data.ts';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../../server/settings/hsm-variables.ts';
-import { ADMIN, anchorPath, existingFile } from '../../hsm-client/cluster-profile.ts';
+import { ADMIN, anchorPath } from '../../hsm-client/cluster-profile.ts';
 import { type RecoveryKey, readRecoveryKey, recoveryKeysIn } from '../../hsm-client/recovery-key.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { readSecret } from '../../terminal/secret-input.ts';
@@ -36,60 +37,27 @@ export interface ClusterSecrets {
   readonly recoveryKeys: readonly RecoveryKey[];
 }
 
-/** The secrets that were found in the secrets file or folder. */
-interface StoredSecrets extends Pick<ClusterSecrets, 'unlockCodeFile' | 'passwordFile' | 'recoveryKeys'> {
-  readonly trustAnchor: string | undefined;
-}
-
 export const SECRETS_HELP =
   'the key store’s secrets file, or a folder that contains it (default: ~/lockholm-secrets)';
 
 const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFile() === true;
 
-/** Returns the file of this cluster's secrets, if `given` is that file or its folder. */
+/**
+ * Returns the file of this cluster's secrets, if `given` is that file or its folder. Throws Failure if the
+ * secrets are a folder with one file for each secret, which only development versions wrote.
+ */
 function findFile(given: string, clusterId: string): string | undefined {
   const path = isFile(given) ? given : join(given, secretsFileName(clusterId));
-  return readSecretsFile(path)?.clusterId === clusterId ? path : undefined;
-}
-
-/**
- * Finds a cluster's secrets in the layout of version 0.4.0 and earlier, which was a folder of files. `given`
- * is that folder, or its parent.
- */
-function findFormerFolder(given: string, clusterId: string): string | undefined {
-  if (existsSync(join(given, clusterId))) return join(given, clusterId);
-  const isOfAnother = basename(given).startsWith('cluster-') && basename(given) !== clusterId;
-  return !isOfAnother && existsSync(join(given, 'customerCA.crt')) ? given : undefined;
+  if (readSecretsFile(path)?.clusterId === clusterId) return path;
+  const folder = [join(given, clusterId), given].find((each) =>
+    ['customerCA.crt', 'admin-password.txt'].every((name) => existsSync(join(each, name))),
+  );
+  if (folder === undefined) return undefined;
+  throw new Failure(`${developmentDataMessage(`The folder of secrets ${folder}`)}.`, EXIT_USAGE);
 }
 
 export const hasSecretsOf = (given: string, clusterId: string): boolean =>
-  (findFile(given, clusterId) ?? findFormerFolder(given, clusterId)) !== undefined;
-
-/**
- * Reads a secrets file, and the recovery keys in the same folder. Those are needed if the cluster has moved
- * to a machine with another recovery key.
- */
-async function readFromFile(file: string): Promise<StoredSecrets> {
-  const { unlockCode, password, trustAnchor, recoveryKey } = readSecretsFile(file) ?? {};
-  const own = recoveryKey === undefined ? [] : [await readRecoveryKey(file)];
-  return {
-    unlockCodeFile: unlockCode && file,
-    passwordFile: password && file,
-    trustAnchor,
-    recoveryKeys: [...own, ...(await recoveryKeysIn(dirname(file)))],
-  };
-}
-
-async function readFromFormerFolder(given: string, clusterId: string): Promise<StoredSecrets> {
-  const folder = findFormerFolder(given, clusterId) ?? join(given, clusterId);
-  const shared = basename(folder) === clusterId ? await recoveryKeysIn(dirname(folder)) : [];
-  return {
-    unlockCodeFile: existingFile(join(folder, 'unlock-code.txt')),
-    passwordFile: existingFile(join(folder, 'admin-password.txt')),
-    trustAnchor: await readFileIfExists(join(folder, 'customerCA.crt')),
-    recoveryKeys: [...(await recoveryKeysIn(folder)), ...shared],
-  };
-}
+  findFile(given, clusterId) !== undefined;
 
 /**
  * Reads a cluster's secrets from the file or folder `given`. The stored password is used only for `admin`.
@@ -105,12 +73,15 @@ export async function readClusterSecrets(
     EXIT_USAGE,
   );
   const file = findFile(given, clusterId);
-  if (file === undefined && isFile(given)) throw missing;
-  const kept = await (file === undefined ? readFromFormerFolder(given, clusterId) : readFromFile(file));
+  const kept = file && readSecretsFile(file);
+  if (!kept) throw missing;
   const trustAnchor = (await readFileIfExists(anchorPath(clusterId))) ?? kept.trustAnchor;
   if (trustAnchor === undefined) throw missing;
-  const { unlockCodeFile, recoveryKeys } = kept;
-  const passwordFile = user === ADMIN ? kept.passwordFile : undefined;
+  const unlockCodeFile = kept.unlockCode && file;
+  const passwordFile = user === ADMIN ? kept.password && file : undefined;
+  // The other recovery keys in the folder are needed if the cluster has moved to another machine.
+  const own = kept.recoveryKey === undefined ? [] : [await readRecoveryKey(file)];
+  const recoveryKeys = [...own, ...(await recoveryKeysIn(dirname(file)))];
   const read = (name: string, file: string | undefined, variable: string, question: string) =>
     readSecret({ name, option: '--secrets', file, variable, question, twice: false });
   let unlockCode: Promise<string> | undefined;

@@ -2,6 +2,7 @@
 
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
+import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
 import { createCode } from '../../../keys/hosts/enrollment.ts';
 import { addressText } from '../../../keys/hsm/client/address.ts';
@@ -45,6 +46,7 @@ export function registerCode(machine: Command, settingsFor: (flags: Flags) => Se
     .option('--address <host>', 'the name or IP address by which servers reach this machine');
   addServerOptions(command).action(async ({ address, json }, self) => {
     const settings = settingsFor(givenFlags(self));
+    refuseDevelopmentFolder(settings.data);
     const kind = requireKindWithCodes(settings);
     // Prefer the running host's address, because a host that was started with flags may not listen on the
     // configured address.

@@ -5,6 +5,7 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { messageOf } from '../../../base/errors.ts';
+import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { lockDataFolder } from '../../../base/files/data-lock.ts';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
 import type { CutOff } from '../../../server/key-host/operator.ts';
@@ -22,10 +23,7 @@ import { print, printJson } from '../../terminal/output.ts';
 import { parseTime } from '../audit/filter.ts';
 import { showUses } from './uses.ts';
 
-export function registerCutOff(
-  parent: Command,
-  settingsFor: (flags: Flags) => Settings,
-): void {
+export function registerCutOff(parent: Command, settingsFor: (flags: Flags) => Settings): void {
   const command = parent
     .command('cut-off')
     .summary('Revoke all servers’ access to this key host')
@@ -90,6 +88,7 @@ const readUses = ({ data }: Settings, question: UseQuestion): Promise<UseReport>
  * the old key in memory, and prevents one from starting with it.
  */
 async function cutOffWhileStopped({ data, keyHostKey }: Settings, unanswered: unknown): Promise<CutOff> {
+  refuseDevelopmentFolder(data);
   using _owner = actAsOwner(data);
   const unlock = await lockDataFolder(data, 'lock').catch((cause: unknown) => {
     throw new Failure(

@@ -146,12 +146,7 @@ export const messages = {
   forgetAll: define(21, 'both', empty, empty),
   /** Computes the HMAC of a message of 1 to 4,096 bytes. */
   generateMac: define(19, 'fast', struct({ ...bound, message: bytes }), struct({ mac: bytes })),
-  verifyMac: define(
-    20,
-    'fast',
-    struct({ ...bound, message: bytes, mac: bytes }),
-    struct({ valid: flag }),
-  ),
+  verifyMac: define(20, 'fast', struct({ ...bound, message: bytes, mac: bytes }), struct({ valid: flag })),
 
   // Slow lane: use of key pairs, which can take milliseconds.
   /**
@@ -213,18 +208,8 @@ export const messages = {
     struct({ ...bound, ...forRecipient, publicKey: bytes }),
     struct({ sharedSecret: secret }),
   ),
-  encapsulate: define(
-    77,
-    'slow',
-    struct(bound),
-    struct({ sharedSecret: secret, ciphertext: bytes }),
-  ),
-  decapsulate: define(
-    78,
-    'slow',
-    struct({ ...bound, ciphertext: bytes }),
-    struct({ sharedSecret: secret }),
-  ),
+  encapsulate: define(77, 'slow', struct(bound), struct({ sharedSecret: secret, ciphertext: bytes })),
+  decapsulate: define(78, 'slow', struct({ ...bound, ciphertext: bytes }), struct({ sharedSecret: secret })),
   /**
    * Generates a key pair for the client's own use. The private key (PKCS #8, DER) is encrypted under a
    * symmetric key, and returned in plaintext only if asked for.

@@ -16,8 +16,8 @@ import {
   u8,
   Writer,
 } from '../../../base/wire/codec.ts';
-import { requireFormatVersion } from '../files/format-version.ts';
 import { HsmError } from '../protocol/errors.ts';
+import { requireFormatVersion } from '../protocol/format-version.ts';
 
 const MAGIC = Buffer.from('LKHSMBK1');
 const VERSION = 3;

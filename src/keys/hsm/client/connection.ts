@@ -115,7 +115,9 @@ async function handshake({
     const { code, message } = error as NodeJS.ErrnoException;
     const isLoopbackRefused = code === 'ECONNREFUSED' && address.host.startsWith('127.');
     const detail = isLoopbackRefused ? ({ kind: 'loopback-refused' } as const) : undefined;
-    throw new HsmError('unavailable', `${address.host}:${address.port}: ${message}`, undefined, detail);
+    const isOtherVersion = code === 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL';
+    const reason = isOtherVersion ? 'it is not an HSM, or it runs another version of Lockholm' : message;
+    throw new HsmError('unavailable', `${address.host}:${address.port}: ${reason}`, undefined, detail);
   } finally {
     clearTimeout(timer);
   }

@@ -44,8 +44,8 @@ export class HsmStore {
   #authentic = false;
 
   /**
-   * `audit` returns the end of the audit log, which each write stores too. Throws `refused` if another
-   * version of Lockholm wrote the store, which would otherwise look like tampering.
+   * `audit` returns the end of the audit log, which each write stores too. Throws FormatVersionError if
+   * another version of Lockholm wrote the store, which would otherwise look like tampering.
    */
   constructor(files: StoreFiles, audit: () => AuditHead) {
     this.files = [new StoreFile(files.log), new StoreFile(files.slotA), new StoreFile(files.slotB)];

@@ -22,9 +22,9 @@ import {
   u64,
   Writer,
 } from '../../../base/wire/codec.ts';
+import { requireFormatVersion } from '../protocol/format-version.ts';
 import { quorumStatus } from '../protocol/values.ts';
 import type { StoreFile } from './file.ts';
-import { requireFormatVersion } from './format-version.ts';
 
 const superblock = struct({
   version: u8,
@@ -90,7 +90,7 @@ export class SuperblockSlot {
     return readSuperblock(this.#content);
   }
 
-  /** Throws `refused` if the slot is intact, but has another version of the format. */
+  /** Throws FormatVersionError if the slot is intact, but has another version of the format. */
   requireCurrentVersion(): void {
     const version = intactBody(this.#content)?.[0];
     if (version !== undefined) requireFormatVersion('the store of this HSM', version, SUPERBLOCK_VERSION);

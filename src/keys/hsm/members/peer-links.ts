@@ -20,12 +20,7 @@ import type { Change } from '../files/vault.ts';
 import { peerChain, spkiOf } from '../protocol/chain.ts';
 import { HsmError, membersDown } from '../protocol/errors.ts';
 import { HsmLink } from '../protocol/link.ts';
-import {
-  CHANGE_OVERHEAD,
-  CHANGES_MAX,
-  PEER_VERSION,
-  peerMessages,
-} from '../protocol/peer-messages.ts';
+import { CHANGE_OVERHEAD, CHANGES_MAX, PEER_VERSION, peerMessages } from '../protocol/peer-messages.ts';
 import { type PeerIdentity, secure } from './peer-tls.ts';
 
 /**

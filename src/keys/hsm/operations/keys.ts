@@ -170,7 +170,7 @@ export function keyOperations(parts: Hsm): Operations<Names> {
           'key-usage',
           'the wrapping key imposes attributes, which this message cannot carry',
         );
-      const material = unwrap(parts, wrapping, mechanismAt(mechanism), wrapped, (bytes) =>
+      const material = unwrap(wrapping, mechanismAt(mechanism), wrapped, (bytes) =>
         bytes.length === AES_KEY_SIZE ? createSecretKey(bytes) : undefined,
       );
       const made = {

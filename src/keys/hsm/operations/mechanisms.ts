@@ -137,7 +137,7 @@ export function mechanismOperations(parts: Hsm): Operations<Names> {
       if (keys.wasEverTrusted(wrapping)) impose(given, attributesOf({ WRAP_WITH_TRUSTED: true }));
       const objectClass = numberOf(given, 'CLASS');
       const keyType = numberOf(given, 'KEY_TYPE');
-      const material = unwrap(parts, wrapping, mechanism, wrapped, (bytes) => {
+      const material = unwrap(wrapping, mechanism, wrapped, (bytes) => {
         if (objectClass === CKO.PRIVATE_KEY) return importPkcs8(keyType, bytes);
         return isSecretSize(keyType, bytes.length) ? createSecretKey(bytes) : undefined;
       });

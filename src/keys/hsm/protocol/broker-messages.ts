@@ -3,7 +3,7 @@
  * HSM (a PKCS #11 *token*). Keys are named by their labels in the token. Every failure of the hardware is
  * reported as the error `device`.
  */
-import { bytes, flag, list, struct, text, u8, u32 } from '../../../base/wire/codec.ts';
+import { bytes, flag, list, struct, text, u32 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
 
 /**

@@ -249,13 +249,7 @@ export const messages = {
    */
   listExports: define(39, 'crypto-user', 'active', struct(handle), struct({ receipts: list(bytes) })),
   /** Returns an index into `keyProtections`. */
-  describeProtection: define(
-    40,
-    'crypto-user',
-    'active',
-    struct(handle),
-    struct({ protection: u8 }),
-  ),
+  describeProtection: define(40, 'crypto-user', 'active', struct(handle), struct({ protection: u8 })),
 
   // Operations on keys with usage `data`. The HSM generates a random 12-byte IV.
   encrypt: define(

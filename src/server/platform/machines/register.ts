@@ -9,9 +9,7 @@
 import type { AccountId } from '../../../base/ids.ts';
 import type { KindName } from './names.ts';
 
-/**
- * One machine. Times are in milliseconds since the epoch, or null if an older release did not record them.
- */
+/** One machine. Times are in milliseconds since the epoch, or null if no row records them. */
 export interface RegisteredMachine {
   readonly kind: KindName;
   /**

@@ -83,11 +83,8 @@ export interface MachineRecord {
    * first HSM of this cluster. If the machine is added again later, this value still applies to the cluster.
    */
   readonly added?: number;
-  /**
-   * When the machine got its first HSM of this cluster, in milliseconds since the epoch. Rows that release
-   * 0.4.0 wrote lack this field.
-   */
-  readonly since?: number;
+  /** When the machine got its first HSM of this cluster, in milliseconds since the epoch. */
+  readonly since: number;
 }
 
 /** The certificates with which a cluster was initialized. */
@@ -164,8 +161,6 @@ export interface ClusterRecord extends AccountRegion {
   readonly elsewhere?: string;
   /** Every remote machine that has run one of the cluster's HSMs. Read it with `machinesOf`. */
   readonly machines?: readonly MachineRecord[];
-  /** In rows without `machines`: the names of the machine `elsewhere`. */
-  readonly machineNames?: readonly string[];
   /**
    * The certificate signing request in PEM. It is present from the creation of the first HSM until the
    * cluster is initialized.
@@ -180,7 +175,7 @@ export interface ClusterRecord extends AccountRegion {
   readonly clusterKeys?: readonly string[];
   readonly tags: readonly Tag[];
   readonly secretsOn?: SecretsHistory;
-  /** Absent or null if the cluster has no quorum, as with HSMs of version 0.3.0. */
+  /** Absent or null if the cluster has no quorum. */
   readonly quorum?: ClusterQuorum | null;
   readonly hsms: readonly HsmRecord[];
   /**
@@ -277,12 +272,7 @@ export const locationOf = ({ account, elsewhere }: ClusterRecord, hsm: HsmRecord
 });
 
 /** Returns every machine other than the server's that has had one of the cluster's HSMs. */
-export const machinesOf = ({
-  machines,
-  elsewhere,
-  machineNames = [],
-}: ClusterRecord): readonly MachineRecord[] =>
-  machines ?? (elsewhere === undefined ? [] : [{ id: elsewhere, names: machineNames }]);
+export const machinesOf = ({ machines = [] }: ClusterRecord): readonly MachineRecord[] => machines;
 
 /**
  * Returns the cluster's machines, with `name` as the latest name of the machine `id`. `times` are recorded
@@ -292,7 +282,7 @@ export function withMachine(
   cluster: ClusterRecord,
   id: string,
   name: string,
-  times: Pick<MachineRecord, 'added' | 'since'> = {},
+  times: Pick<MachineRecord, 'added' | 'since'>,
 ): readonly MachineRecord[] {
   const all = machinesOf(cluster);
   const former = all.find((machine) => machine.id === id) ?? { id, names: [], ...times };

@@ -60,8 +60,8 @@ export function requireValidNetworks(tags: readonly Tag[]): void {
 }
 
 /**
- * Returns the allowed client networks, or an empty list if all are allowed. A malformed network, stored by an
- * earlier version, admits no client.
+ * Returns the allowed client networks, or an empty list if all are allowed. A malformed network admits no
+ * client.
  */
 export const clientNetworksOf = (tags: readonly Tag[]): readonly string[] =>
   statedNetworks(tags).map((network) => (isNetwork(network) ? network : '0.0.0.0'));

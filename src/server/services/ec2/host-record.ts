@@ -5,6 +5,7 @@
  * docs/internals/decisions/volumes.md.
  */
 
+import { assertDefined } from '../../../base/ids.ts';
 import { VolumeError } from '../../../keys/volume-host/errors.ts';
 import { getTheft } from '../../platform/auth/theft.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
@@ -18,14 +19,12 @@ interface HostRecord {
    * such host.
    */
   readonly id: string;
-  /** Every name or address under which a node has reached a host. */
-  readonly names: readonly string[];
   /** The ids of the hosts that the operator has declared lost. They are refused permanently. */
-  readonly givenUp?: readonly string[];
-  /** The hosts that were enrolled or retired after version 0.4.0, which did not record names per host. */
-  readonly history?: readonly HostHistory[];
-  /** The pre-shared keys that nodes have used since 0.4.0, with the current key last. */
-  readonly keys?: readonly HostKey[];
+  readonly givenUp: readonly string[];
+  /** Every host that has been enrolled, including the present one. */
+  readonly history: readonly HostHistory[];
+  /** The pre-shared keys that nodes have used, with the current key last. */
+  readonly keys: readonly HostKey[];
 }
 
 /**
@@ -48,46 +47,40 @@ interface HostKey {
 interface HostHistory {
   readonly id: string;
   readonly names: readonly string[];
-  readonly admitted?: number;
+  readonly admitted: number;
   readonly ended?: number;
 }
 
 const hostTable = settingTable.as<HostRecord>();
 const ROW_ID = 'volume-host';
-const NO_HOST: HostRecord = { id: '', names: [] };
+const NO_HOST: HostRecord = { id: '', givenUp: [], history: [], keys: [] };
 
-const historyOf = ({ history = [], names }: HostRecord, id: string): HostHistory =>
-  history.find((each) => each.id === id) ?? { id, names };
+const historyOf = ({ history }: HostRecord, id: string): HostHistory =>
+  assertDefined(
+    history.find((each) => each.id === id),
+    'history of the volume host',
+  );
 
 const withHistory = (record: HostRecord, host: HostHistory): HostRecord => ({
   ...record,
-  history: [...(record.history ?? []).filter(({ id }) => id !== host.id), host],
+  history: [...record.history.filter(({ id }) => id !== host.id), host],
 });
 
 /** Returns the record with another host in use from `now` on, or with none if `id` is empty. */
 function withHost(record: HostRecord, id: string, now: number): HostRecord {
   if (record.id === id) return record;
-  const hasEnded = record.id === '' || record.givenUp?.includes(record.id);
+  const hasEnded = record.id === '' || record.givenUp.includes(record.id);
   const ended = hasEnded ? record : withHistory(record, { ...historyOf(record, record.id), ended: now });
-  const { names = [], admitted = now } = record.history?.find((each) => each.id === id) ?? {};
+  const { names = [], admitted = now } = record.history.find((each) => each.id === id) ?? {};
   return { ...(id === '' ? ended : withHistory(ended, { id, names, admitted })), id };
 }
 
-/**
- * Returns every machine that has been the volume host. The custody report requires that every name in the row
- * appears in the result.
- */
+/** Returns every machine that has been the volume host. */
 export async function registeredVolumeHosts(rows: Pick<Rows, 'get'>): Promise<readonly RegisteredMachine[]> {
   const record = (await rows.get(hostTable, ROW_ID))?.value;
   if (record === undefined) return [];
-  const { givenUp = [], history = [], keys = [] } = record;
-  const ids = new Set([...givenUp, ...history.map(({ id }) => id), ...(record.id ? [record.id] : [])]);
-  const hosts = Array.from(ids, (id) => historyOf(record, id));
-  // A restore by release 0.4.0 kept the names of the earlier host, but not its id.
-  const unidentified = record.names
-    .filter((name) => !hosts.some(({ names }) => names.includes(name)))
-    .map((name): HostHistory => ({ id: name, names: [name] }));
-  return [...unidentified, ...hosts].map(({ id, names, admitted = null, ended: time = null }) => ({
+  const { givenUp, history, keys } = record;
+  return history.map(({ id, names, admitted, ended: time = null }) => ({
     kind: 'volume-host',
     id,
     owner: 'operator',
@@ -113,10 +106,10 @@ export const hasVolumeHost = async (rows: Pick<Rows, 'get'>): Promise<boolean> =
 
 /** Whether the host was declared lost, and has no replacement yet. */
 export const isMarkedLost = (host: Stored<HostRecord> | undefined): boolean =>
-  host?.value.givenUp?.includes(host.value.id) === true;
+  host?.value.givenUp.includes(host.value.id) === true;
 
 export function markHostLost(host: Stored<HostRecord>, now: number): RowsChange {
-  const { id, givenUp = [] } = host.value;
+  const { id, givenUp } = host.value;
   const ended = withHistory(host.value, { ...historyOf(host.value, id), ended: now });
   return hostTable.update(host, { ...ended, givenUp: [...givenUp, id] });
 }
@@ -124,7 +117,7 @@ export function markHostLost(host: Stored<HostRecord>, now: number): RowsChange 
 /** Returns whether the host with this id may receive the volumes from a backup, to replace a lost host. */
 export async function mayReplaceHost(rows: Rows, id: string): Promise<boolean> {
   const host = await findHost(rows);
-  return isMarkedLost(host) && !host?.value.givenUp?.includes(id);
+  return isMarkedLost(host) && !host?.value.givenUp.includes(id);
 }
 
 /**
@@ -146,7 +139,7 @@ export const enrollVolumeHost = (rows: Rows, id: string, name: string, now: numb
     const stored = await rows.get(hostTable, ROW_ID);
     const known = stored?.value ?? NO_HOST;
     const refusal = (text: string) => new VolumeError('refused', `The volume machine ${name} ${text}`);
-    if (known.givenUp?.includes(id))
+    if (known.givenUp.includes(id))
       throw refusal(
         'was marked as lost, and its files are left as they are. Start a host on an empty folder.',
       );
@@ -158,9 +151,8 @@ export const enrollVolumeHost = (rows: Rows, id: string, name: string, now: numb
     const record = withHost(known, id, now);
     const host = historyOf(record, id);
     if (record === known && host.names.includes(name)) return;
-    const withName = (names: readonly string[]) => [...new Set([...names, name])];
-    const named = withHistory(record, { ...host, names: withName(host.names) });
-    await rows.commit(hostTable.upsert(ROW_ID, stored, { ...named, names: withName(known.names) }));
+    const named = withHistory(record, { ...host, names: [...new Set([...host.names, name])] });
+    await rows.commit(hostTable.upsert(ROW_ID, stored, named));
   });
 
 /**
@@ -172,7 +164,7 @@ export const recordHostKey = (rows: Rows, id: string): Promise<void> =>
   retryConflicts(async () => {
     const stored = await findHost(rows);
     if (stored === undefined) return;
-    const { keys = [] } = stored.value;
+    const { keys } = stored.value;
     const usedAfter = (await getTheft(rows))?.rotated ?? 0;
     const last = keys.at(-1);
     if (last?.id === id && last.usedAfter >= usedAfter) return;

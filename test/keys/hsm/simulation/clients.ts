@@ -2,6 +2,8 @@
 import { spkiOfKey } from '../../../../src/keys/hsm/certificates.ts';
 import { recertifyCluster } from '../../../../src/keys/hsm/client/one-time-ca.ts';
 import { attributesOf, toTemplate } from '../../../../src/keys/hsm/objects/attributes.ts';
+import { removeMember } from '../../../../src/keys/hsm/operations/cluster.ts';
+import { HsmError } from '../../../../src/keys/hsm/protocol/errors.ts';
 import { keyUsages, userRoles, wrapMechanisms } from '../../../../src/keys/hsm/protocol/values.ts';
 import type { Random } from '../../../support/random.ts';
 import { settle } from './cluster.ts';
@@ -131,7 +133,7 @@ export class Clients {
 
   removeMember(member: Member, id: string): Promise<void> {
     return this.#change(member, 'remove', { kind: 'member', id }, 'revoke', () =>
-      member.release.removeMember(member.machine.active.hsm, id),
+      removeMember(member.machine.active.hsm, id),
     );
   }
 
@@ -196,7 +198,7 @@ export class Clients {
     Promise.try(call).then(
       () => this.#trace(`${member.id}: acknowledged: ${what}`),
       (error: unknown) => {
-        if (error instanceof member.release.HsmError) this.#trace(`${member.id}: ${error.code}: ${what}`);
+        if (error instanceof HsmError) this.#trace(`${member.id}: ${error.code}: ${what}`);
         else this.defects.push(error);
       },
     );

@@ -3,7 +3,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Random } from '../../../support/random.ts';
 import { Member, NOTHING_SAVED, type Saved } from './member.ts';
 import { Endpoint } from './network.ts';
-import type { Release } from './release.ts';
 
 /** No exchange needs this many deliveries, unless members send each other changes in a circle. */
 const MAX_DELIVERIES = 20_000;
@@ -38,8 +37,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Starts an HSM, in place of an earlier run. Without saved files, it waits to join. */
-  async start(id: string, release: Release, saved: Saved = NOTHING_SAVED): Promise<Member> {
-    const member = new Member(id, release, saved);
+  async start(id: string, saved: Saved = NOTHING_SAVED): Promise<Member> {
+    const member = new Member(id, saved);
     this.members.set(id, member);
     this.#runs.push(member);
     await member.start('join');

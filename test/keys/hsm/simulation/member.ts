@@ -2,13 +2,18 @@
 import { createSecretKey, randomBytes } from 'node:crypto';
 import type { RollbackMark } from '../../../../src/keys/hsm/client/host-link.ts';
 import type { Vault } from '../../../../src/keys/hsm/files/vault.ts';
+import { RsaGenerator } from '../../../../src/keys/hsm/objects/generate.ts';
+import { clusterOperations } from '../../../../src/keys/hsm/operations/cluster.ts';
+import { keyOperations } from '../../../../src/keys/hsm/operations/keys.ts';
+import { objectOperations } from '../../../../src/keys/hsm/operations/objects.ts';
+import { quorumOperations } from '../../../../src/keys/hsm/operations/quorum.ts';
+import { userOperations } from '../../../../src/keys/hsm/operations/users.ts';
 import { type Bootstrap, bootstraps } from '../../../../src/keys/hsm/protocol/host-messages.ts';
 import { type HsmState, modes, userRoles } from '../../../../src/keys/hsm/protocol/values.ts';
-import type { HsmStateMachine } from '../../../../src/keys/hsm/state-machine.ts';
+import { HsmStateMachine } from '../../../../src/keys/hsm/state-machine.ts';
 import type { Session } from '../../../../src/keys/hsm/users/sessions.ts';
 import { Disk, type DiskImage, EMPTY_DISK } from './disk.ts';
 import type { Endpoint } from './network.ts';
-import type { Release } from './release.ts';
 
 /** What survives a crash. */
 export interface Saved {
@@ -28,7 +33,6 @@ const hostSecret = createSecretKey(randomBytes(32));
  */
 export class Member {
   readonly id: string;
-  readonly release: Release;
   readonly machine: HsmStateMachine;
   /** Errors that the HSM logged as unexpected. */
   readonly failures: string[] = [];
@@ -40,14 +44,13 @@ export class Member {
   readonly #endpoints: Endpoint[] = [];
   #mark: RollbackMark;
 
-  constructor(id: string, release: Release, { image, mark }: Saved) {
+  constructor(id: string, { image, mark }: Saved) {
     this.id = id;
-    this.release = release;
     this.#mark = mark;
     this.#disk = new Disk(image, () => {
       if (this.writesUntilCrash-- === 0) this.crash();
     });
-    this.machine = new release.HsmStateMachine({
+    this.machine = new HsmStateMachine({
       files: this.#disk.descriptors,
       hostSecret,
       log: (event, details) => {
@@ -93,17 +96,17 @@ export class Member {
 
   /** Returns the handlers of the client's messages. */
   get operations() {
-    const { machine, release } = this;
+    const { machine } = this;
     const { active } = machine;
     return {
-      ...release.clusterOperations(active, {
+      ...clusterOperations(active, {
         clusterChanged: () => machine.clusterChanged(),
         zeroize: (why) => machine.zeroize(why),
       }),
-      ...release.userOperations(active),
-      ...release.keyOperations(active),
-      ...release.objectOperations(active, new release.RsaGenerator(() => false)),
-      ...release.quorumOperations(active),
+      ...userOperations(active),
+      ...keyOperations(active),
+      ...objectOperations(active, new RsaGenerator(() => false)),
+      ...quorumOperations(active),
     };
   }
 

@@ -14,13 +14,10 @@ import { useMemoryDisks } from './disk.ts';
 import { History, Violation } from './invariants.ts';
 import { Member, NOTHING_SAVED, type Saved } from './member.ts';
 import { useCertificateCache, useSimulatedTls } from './network.ts';
-import { currentRelease, type Release } from './release.ts';
 
 const STEPS = 60;
 const MAX_MEMBERS = 5;
 const JOINED_PREFIX = 'hsm-new';
-/** The interval at which a member polls those on 0.5.0. */
-const POLL_MS = 2_000;
 
 /** Replaces disks, TLS and periodic timers in this process, until the result is disposed of. */
 export function useSimulatedMachines(): Disposable {
@@ -37,8 +34,8 @@ export function useSimulatedMachines(): Disposable {
 export type InitialCluster = ReadonlyMap<string, Saved>;
 
 /** Creates a cluster of three members with users, keys and a share. */
-export async function createInitialCluster(release: Release): Promise<InitialCluster> {
-  const founder = new Member('hsm-a', release, NOTHING_SAVED);
+export async function createInitialCluster(): Promise<InitialCluster> {
+  const founder = new Member('hsm-a', NOTHING_SAVED);
   await founder.start('first');
   const ca = customerCa();
   await founder.machine.initialize({
@@ -62,9 +59,9 @@ export async function createInitialCluster(release: Release): Promise<InitialClu
   founder.dispose();
 
   await using cluster = new Cluster(seeded('initial cluster'));
-  const first = await cluster.start(founder.id, release, saved);
+  const first = await cluster.start(founder.id, saved);
   for (const hsmId of ['hsm-b', 'hsm-c']) {
-    const { machine } = await cluster.start(hsmId, release);
+    const { machine } = await cluster.start(hsmId);
     const approval = first.operations.approveMember(
       { hsmId, identity: spkiOfKey(machine.identity) },
       first.login(ADMIN),
@@ -86,30 +83,23 @@ export class Simulation implements AsyncDisposable {
   /** What has happened, for the report of a failure. */
   readonly trace: string[] = [];
   readonly #random: Random;
-  readonly #releases: readonly Release[];
   #joined = 0;
 
-  private constructor(random: Random, cluster: Cluster, releases: readonly Release[]) {
+  private constructor(random: Random, cluster: Cluster) {
     this.#random = random;
-    this.#releases = releases;
     this.cluster = cluster;
     this.history = new History(this.member('hsm-a'));
     this.clients = new Clients(random, this.history, (line) => this.trace.push(line));
   }
 
-  /** Starts and connects the initial members. They run the given releases in turn. */
-  static async start(
-    seed: number,
-    initial: InitialCluster,
-    releases: readonly Release[],
-  ): Promise<Simulation> {
+  /** Starts and connects the initial members. */
+  static async start(seed: number, initial: InitialCluster): Promise<Simulation> {
     const random = seeded(`replication ${seed}`);
     const cluster = new Cluster(random);
-    for (const [index, [id, saved]] of [...initial].entries())
-      await cluster.start(id, releases[index % releases.length] ?? currentRelease, saved);
+    for (const [id, saved] of initial) await cluster.start(id, saved);
     cluster.reconnect();
     await cluster.deliverAll();
-    return new Simulation(random, cluster, releases);
+    return new Simulation(random, cluster);
   }
 
   member(id: string): Member {
@@ -144,11 +134,6 @@ export class Simulation implements AsyncDisposable {
     const { cluster, history } = this;
     this.trace.push('all messages arrive');
     await cluster.deliverAll();
-    const isMixed = new Set(this.#releases).size > 1;
-    for (let round = 0; isMixed && round < MAX_MEMBERS; round += 1) {
-      mock.timers.tick(POLL_MS);
-      await cluster.deliverAll();
-    }
     const [failure] = [...cluster.failures, ...this.clients.defects];
     if (failure !== undefined) throw new Violation('health', `an unexpected error: ${failure}`);
     for (const { id, state, machine } of cluster.members.values())
@@ -159,15 +144,8 @@ export class Simulation implements AsyncDisposable {
       .filter((pair) => pair.every(({ state }) => state === 'active'))
       .filter(([one, other]) => one.online.includes(other.id) && other.online.includes(one.id));
     history.checkDurability(cluster.active, connected);
-    // A member on 0.5.0 forwards nothing to another one, and its clocks give revocations no priority.
-    if (isMixed)
-      history.checkConvergence(
-        connected.filter((pair) => pair.some(({ release }) => release === currentRelease)),
-      );
-    else {
-      history.checkRevocations(cluster.active, connected);
-      history.checkConvergence(connected);
-    }
+    history.checkRevocations(cluster.active, connected);
+    history.checkConvergence(connected);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -210,16 +188,13 @@ export class Simulation implements AsyncDisposable {
     await event();
   }
 
-  /** A member on 0.5.0 cannot recover a change that it skipped in an interrupted transfer. */
   #crashSoon(member: Member): void {
-    if (this.#releases.every((release) => release === currentRelease))
-      member.writesUntilCrash = this.#random.below(12);
+    member.writesUntilCrash = this.#random.below(12);
   }
 
-  /** In a mixed cluster, a restart can be an upgrade or a downgrade. */
   async #restartCrashed(): Promise<void> {
     for (const { id, saved } of [...this.cluster.members.values()])
-      if (saved !== undefined) await this.cluster.start(id, this.#random.pick(this.#releases), saved);
+      if (saved !== undefined) await this.cluster.start(id, saved);
   }
 
   async #retire(member: Member): Promise<void> {
@@ -237,22 +212,15 @@ export class Simulation implements AsyncDisposable {
   async #addMember(sponsor: Member): Promise<void> {
     if (sponsor.state !== 'active' || this.cluster.members.size === MAX_MEMBERS) return;
     this.#joined += 1;
-    const joining = await this.cluster.start(
-      `${JOINED_PREFIX}${this.#joined}`,
-      this.#random.pick(this.#releases),
-    );
+    const joining = await this.cluster.start(`${JOINED_PREFIX}${this.#joined}`);
     await this.clients.approve(sponsor, joining);
     this.cluster.reconnect();
   }
 }
 
 /** Runs one seed. Rejects with a Violation whose message has the seed and the trace. */
-export async function runSeed(
-  seed: number,
-  initial: InitialCluster,
-  releases: readonly Release[],
-): Promise<void> {
-  await using simulation = await Simulation.start(seed, initial, releases);
+export async function runSeed(seed: number, initial: InitialCluster): Promise<void> {
+  await using simulation = await Simulation.start(seed, initial);
   try {
     await simulation.run();
   } catch (error) {

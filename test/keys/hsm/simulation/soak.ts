@@ -1,30 +1,24 @@
 /** npm run soak -- replication: runs many seeds of the simulation, and prints each violation. */
 import { parseArgs } from 'node:util';
 import { Violation } from './invariants.ts';
-import { currentRelease, loadEarlierRelease } from './release.ts';
 import { createInitialCluster, runSeed, useSimulatedMachines } from './simulation.ts';
 
 const { values } = parseArgs({
   options: {
     seeds: { type: 'string', default: '10000' },
     first: { type: 'string', default: '1' },
-    members: { type: 'string', default: 'current' },
   },
 });
 const [first, seeds] = [Number(values.first), Number(values.seeds)];
 if (![first, seeds].every((number) => Number.isInteger(number) && number > 0))
   throw new Error('--seeds and --first must be positive integers');
-if (!['current', 'mixed', '0.5.0'].includes(values.members))
-  throw new Error('--members must be current, mixed or 0.5.0');
 
-const oldest = values.members === 'current' ? currentRelease : await loadEarlierRelease();
-const releases = values.members === 'mixed' ? [oldest, currentRelease] : [oldest];
 using _ = useSimulatedMachines();
-const initial = await createInitialCluster(oldest);
+const initial = await createInitialCluster();
 let failed = 0;
 for (let seed = first; seed < first + seeds; seed += 1) {
   try {
-    await runSeed(seed, initial, releases);
+    await runSeed(seed, initial);
   } catch (error) {
     if (!(error instanceof Violation)) throw new Error(`seed ${seed} failed`, { cause: error });
     failed += 1;

@@ -1,4 +1,4 @@
-/** The register of machines, read from the rows of 0.4.0 and from those of this release. */
+/** The register of machines. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { HostClient } from '../../../../src/keys/hsm-host/client.ts';
@@ -47,33 +47,29 @@ async function setUp(t: TestContext) {
 
 const seconds = (time: string | undefined) => (time === undefined ? '-' : Date.parse(time) / 1000);
 
-test('the rows of 0.4.0 are listed, without the dates that they lack', async (t) => {
+test('machines that were replaced, removed or marked as lost are listed with their dates', async (t) => {
   const { rows, list, putCluster } = await setUp(t);
-  await overwriteRow(rows, 'setting', 'volume-host', { id: 'new', names: ['a', 'b'], givenUp: ['old'] });
-  await overwriteRow(rows, 'setting', 'hsm-host-given-up/lost', {});
-  await putCluster('first', { elsewhere: 'lost', machineNames: ['hsms'] });
+  await overwriteRow(rows, 'setting', 'hsm-host-given-up/lost', { time: 5000 });
+  await putCluster('first', { elsewhere: 'lost', machines: [{ id: 'lost', names: ['hsms'], since: 4000 }] });
   await putCluster('second', {
     machines: [
-      { id: 'kept', names: ['early', 'late'] },
-      { id: 'machine_gone', names: ['203.0.113.1'], added: 1000 },
+      { id: 'kept', names: ['early', 'late'], since: 6000 },
+      { id: 'machine_gone', names: ['203.0.113.1'], added: 1000, since: 7000 },
     ],
     hsms: [{ machine: 'kept' }],
   });
   const own = { account: ACCOUNT, id: 'machine_own', host: '203.0.113.2', added: 2000, givenUp: 3000 };
   await overwriteRow(rows, 'hsm-machine', `${ACCOUNT}/machine_own`, own);
   assert.deepEqual(await list('key-host'), ['vault vault replaced - 9']);
-  assert.deepEqual(await list('volume-host'), ['old a,b given-up - -', 'new a,b not-connected - -']);
-  assert.deepEqual(await list('hsm-host'), ['lost hsms given-up - -', 'kept early,late not-connected - -']);
+  assert.deepEqual(await list('hsm-host'), ['lost hsms given-up 4 5', 'kept early,late not-connected 6 -']);
   assert.deepEqual(await list('tenant-hsm-host'), [
-    'machine_gone 203.0.113.1 removed - -',
+    'machine_gone 203.0.113.1 removed 7 -',
     'machine_own 203.0.113.2 given-up 2 3',
   ]);
 });
 
 test('each volume host keeps its own names and dates, and no name is ever dropped', async (t) => {
   const { rows, list } = await setUp(t);
-  // 0.4.0 has restored these rows on a single server.
-  await overwriteRow(rows, 'setting', 'volume-host', { id: '', names: ['earlier'] });
   await enrollVolumeHost(rows, 'first', 'a', 1000);
   await enrollVolumeHost(rows, 'first', 'b', 2000);
   await rows.commit(markHostLost((await findHost(rows)) ?? assert.fail(), 3000));
@@ -83,7 +79,6 @@ test('each volume host keeps its own names and dates, and no name is ever droppe
   await enrollVolumeHost(rows, 'third', 'a', 7000);
   const volumeHost = { machine: 'a', state: 'connected', problem: undefined } as const;
   assert.deepEqual(await list('volume-host', { volumeHost }), [
-    'earlier earlier replaced - -',
     'first a,b given-up 1 3',
     'second a replaced 4 6',
     'third a connected 6 -',

@@ -79,7 +79,7 @@ test('a deleted backup is destroyed after seven days unless it was restored', as
   const timer = (await findTimer()) ?? assert.fail();
   await hsm.call('RestoreBackup', { BackupId: restored });
   assert.equal(await findTimer(), undefined);
-  // Earlier versions left the timer in place.
+  // The job checks the row itself, so even a timer that has remained does no harm.
   await hsm.parts.rows.commit(jobTable.insert(timer.id, timer.value));
   await hsm.call('ModifyBackupAttributes', { BackupId: restored, NeverExpires: true });
   await passDays(6);

@@ -138,7 +138,7 @@ export async function start(t: TestContext, answers: Answers = {}, hsmIds = [hsm
     tags: [],
     retentionDays: 7,
     elsewhere: machine,
-    machineNames: ['own'],
+    machines: [{ id: machine, names: ['own'], since: 0 }],
     initialization,
     hsms: hsmIds.map((id) => ({ id, state: 'ACTIVE', beginning: 'first', address: `${machine}:2224` })),
   });

@@ -22,11 +22,11 @@ const namesAfter = (cluster: Partial<ClusterRecord>, connected: { machine?: stri
 };
 
 test('each name of the HSM machine is recorded once, and no name of another machine', () => {
+  const on = (id: string, name: string) => ({ elsewhere: id, machines: [{ id, names: [name], since: 0 }] });
   const reached = { machine: 'tenants', machineId: 'm' };
-  assert.deepEqual(namesAfter({ elsewhere: 'm' }, reached), ['tenants']);
-  assert.deepEqual(namesAfter({ elsewhere: 'm', machineNames: ['old'] }, reached), ['old', 'tenants']);
-  assert.equal(namesAfter({ elsewhere: 'm', machineNames: ['tenants'] }, reached), undefined);
-  assert.equal(namesAfter({ elsewhere: 'another' }, reached), undefined);
+  assert.deepEqual(namesAfter(on('m', 'old'), reached), ['old', 'tenants']);
+  assert.equal(namesAfter(on('m', 'tenants'), reached), undefined);
+  assert.equal(namesAfter(on('another', 'old'), reached), undefined);
   // A cluster on the server's own machine, while the other one cannot be reached yet.
   assert.equal(namesAfter({}, { machine: 'tenants' }), undefined);
   assert.equal(namesAfter({}, {}), undefined);

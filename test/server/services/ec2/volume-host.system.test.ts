@@ -1,5 +1,5 @@
 /**
- * Two nodes and `lockholm volume host`, started as docs/deployment/hosts.md says. The tests run in order.
+ * Two nodes and a volume host, started as docs/deployment/hosts.md says. The tests run in order.
  */
 
 import assert from 'node:assert/strict';

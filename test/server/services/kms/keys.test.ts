@@ -239,7 +239,7 @@ test('a cancelled deletion destroys nothing when its date comes', async () => {
   const [timer = assert.fail()] = await timersOf('destroy-key', KeyId);
   await kms.call('CancelKeyDeletion', { KeyId });
   assert.deepEqual(await timersOf('destroy-key', KeyId), []);
-  // Earlier versions left the timer in place.
+  // The job checks the row itself, so even a timer that has remained does no harm.
   await kms.rows.commit(jobTable.insert(timer.id, timer.value));
   await kms.passDays(5);
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 30 });

@@ -55,7 +55,7 @@ export function registerRenew(certificate: Command): void {
         await replaceSavedAnchor(connection.peer.clusterId, former, renewal.trustAnchor);
         lines.push(
           `Give other clients ${options.createCa ?? options.newTrustAnchor} as their trust anchor. ` +
-            'Put it in place of customerCA.crt in the folder of the cluster’s secrets, and in every copy of that folder. ' +
+            'Put it in place of the certificate in the cluster’s secrets file, and in every copy of that file. ' +
             'Keep the former one for earlier receipts and backups.',
         );
       }

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { parseCount } from '../../../hsm-client/number.ts';
-import { print, printNotice } from '../../../terminal/output.ts';
+import { print } from '../../../terminal/output.ts';
 import { keyData, keyReference, printKey, printKeys } from './describe.ts';
 import { filterOption, findKeys } from './key-filter.ts';
 

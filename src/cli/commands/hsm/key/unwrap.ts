@@ -8,9 +8,7 @@ import { CKK, CKO } from '../../../../keys/pkcs11/constants.ts';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addDataOptions, readData } from '../../../hsm-client/data.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
-import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { namesOf, type OptionsOf, optionGroup } from '../../../terminal/options.ts';
-import { parsePath } from '../../../terminal/path-argument.ts';
 import { describeKey, keyAnswer } from './describe.ts';
 import { filterOption, findOne, hasAttribute } from './key-filter.ts';
 import { registerWrappings } from './mechanisms.ts';
@@ -26,9 +24,7 @@ const typeClasses = {
 
 const addUnwrapOptions = optionGroup((command) => {
   const withOwn = command
-    .addOption(filterOption('--filter', 'the key that unwraps it'))
-    .addOption(filterOption('--wrapping-filter').conflicts('filter').hideHelp())
-    .addOption(new Option('--path <file>').argParser(parsePath).conflicts('dataPath').hideHelp())
+    .addOption(filterOption('--filter', 'the key that unwraps it').makeOptionMandatory())
     .addOption(
       new Option('--key-type-class <type>', 'the type of the wrapped key')
         .choices(namesOf(typeClasses))
@@ -47,14 +43,11 @@ export function registerUnwrap(key: Command): void {
     .description('Import a wrapped key. The HSM records that the key has existed outside the cluster.');
   registerWrappings(group, (command, mechanismOf) => {
     setAnswerAction(addUnwrapOptions(command), async (options) => {
-      const filter = options.filter ?? options.wrappingFilter;
-      if (filter === undefined)
-        throw new Failure('Name the key that unwraps it: --filter attr.label=LABEL', EXIT_USAGE);
-      const wrapped = await readData('--data', options.inlineData, options.dataPath ?? options.path);
+      const wrapped = await readData('--data', options.inlineData, options.dataPath);
       return withUserSession(options, async ({ connection }) => {
         const { handle: wrappingHandle } = await findOne(
           connection,
-          filter,
+          options.filter,
           'wrapping key',
           hasAttribute('unwrap'),
         );

@@ -15,7 +15,7 @@ import { addressText } from '../../../../keys/hsm/client/address.ts';
 import { isOwnAddress } from '../../../../keys/hsm-host/own-address.ts';
 import { tenantMachineId } from '../../../../keys/hsm-host/tenant-machine-id.ts';
 import { machineKinds } from '../../../../server/platform/machines/kinds.ts';
-import type { RunningHost } from '../../../../server/supervisor/served-hsms.ts';
+import type { HostFolder, RunningHost } from '../../../../server/supervisor/served-hsms.ts';
 import { ApiClient, ApiFailure } from '../../../client/api-client.ts';
 import { commandLine } from '../../../client/command-line.ts';
 import { ignoreError } from '../../../client/task.ts';
@@ -24,13 +24,9 @@ import { printNotice } from '../../../terminal/output.ts';
 import { providerIn } from '../../custody/declare-tenant.ts';
 import type { AddOptions } from './options.ts';
 
-/**
- * The steps of `--restore`. `giveUp` marks the old host as lost before this host is registered, and `restore`
- * restores the HSMs afterwards.
- */
-export interface Replacement {
+/** The step of `--restore` that marks the old host as lost, before this host is registered. */
+interface Replacement {
   giveUp(): Promise<void>;
-  restore(address: string): Promise<string>;
 }
 
 /** A host that is registered in the account, and the address at which the server connects to it. */
@@ -66,26 +62,20 @@ export const defaultListen = async ({ endpoint }: ApiClient): Promise<string> =>
 /**
  * Registers a host that has just started, and returns the text to print.
  *
- * If registration fails, a host that has had HSMs keeps running, because the server may be down or the
- * profile's access key may have been replaced. Any other host is stopped, and this function rejects. A host
- * that was marked as lost exits with code 2, so that its service is not restarted.
+ * If registration fails, the host keeps running, because the server may be down or the profile's access key
+ * may have been replaced. But a host that was marked as lost is stopped, and exits with code 2, so that its
+ * service is not restarted.
  */
-export async function addAtStart(
-  api: ApiClient,
-  host: RunningHost,
-  options: AddOptions,
-  replacement?: Replacement,
-): Promise<string> {
+export async function addAtStart(api: ApiClient, host: RunningHost, options: AddOptions): Promise<string> {
   try {
-    return await addMachine(api, host, options, replacement);
+    return await addMachine(api, host, options);
   } catch (error) {
-    const isMarkedLost = error instanceof ApiFailure && error.code === 'MachineGivenUpException';
-    if (host.hasHadHsms && !isMarkedLost && replacement === undefined) {
-      if (isOutage(error)) void addLater(api, host, options);
-      return unconfirmed(error);
+    if (error instanceof ApiFailure && error.code === 'MachineGivenUpException') {
+      await host.stop();
+      throw new Failure(error.message, EXIT_USAGE, error);
     }
-    await host.stop();
-    throw isMarkedLost ? new Failure(error.message, EXIT_USAGE, error) : error;
+    if (isOutage(error)) void addLater(api, host, options);
+    return unconfirmed(error);
   }
 }
 
@@ -110,18 +100,13 @@ async function addLater(api: ApiClient, host: RunningHost, options: AddOptions):
   }
 }
 
-async function addMachine(
-  api: ApiClient,
-  host: RunningHost,
-  options: AddOptions,
-  replacement?: Replacement,
-): Promise<string> {
-  const registered = await registerMachine(api, host, options, replacement);
-  const machine = await awaitServer(api, registered, host);
+async function addMachine(api: ApiClient, host: RunningHost, options: AddOptions): Promise<string> {
+  const registered = await registerMachine(api, host, options);
+  // Keep the host registered after a failure, because removing it would lose its declared hosting provider.
+  const machine = await awaitServer(api, registered, { hasHadHsms: true, stopped: host.stopped });
   return [
     `The server is connected. Your account's new HSMs run here, on the ports from ${registered.Port + 1}.`,
-    (await replacement?.restore(registered.Address)) ??
-      ['Next, on this machine:', ...nextCommands(machine, options)].join('\n  '),
+    ['Next, on this machine:', ...nextCommands(machine, options)].join('\n  '),
     ...custodyNotes(machine, options),
   ].join('\n');
 }
@@ -177,7 +162,7 @@ export const describeRegistered = async (api: ApiClient, id: string): Promise<mo
 export async function awaitServer(
   api: ApiClient,
   { MachineId, Address, Port }: Registered,
-  { hasHadHsms, stopped }: Pick<RunningHost, 'hasHadHsms'> & Partial<Pick<RunningHost, 'stopped'>>,
+  { hasHadHsms, stopped }: Pick<HostFolder, 'hasHadHsms'> & Partial<Pick<RunningHost, 'stopped'>>,
 ): Promise<model.HsmMachine> {
   printNotice(`Waiting for the server to connect to ${addressText({ host: Address, port: Port })}...`);
   for (const deadline = performance.now() + CONNECT_MS; ; ) {

@@ -1,35 +1,24 @@
 /** The options of an HSM host, other than its settings. */
 
 import { Option } from 'commander';
-import { OWN_HARDWARE } from '../../../../custody/jurisdictions.ts';
-import { type OptionsOf, optionGroup, setElsewhere } from '../../../terminal/options.ts';
+import { type OptionsOf, optionGroup } from '../../../terminal/options.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
 import { USER_HELP } from '../../key-store/options.ts';
 
-const withSettings = setElsewhere<{ data: string; listen?: string }>();
+/** The options with which a machine registers itself in an account. */
+export interface AddOptions {
+  readonly data: string;
+  readonly profile?: string;
+  /** The machine's hosting provider. `providerLaw` lists its jurisdictions. */
+  readonly provider?: string;
+  readonly providerLaw?: string;
+  /** Where the server reaches this machine, if not at the address on which it listens. */
+  readonly address?: string;
+  /** The Availability Zones whose HSMs the machine runs, separated by commas. The default is all zones. */
+  readonly zones?: string;
+}
 
-/** Adds the options with which a machine registers itself in an account. */
-export const addRegistrationOptions = optionGroup((command) =>
-  withSettings(command)
-    .option(
-      '--profile <name>',
-      'add this machine to the account of this profile; --listen then defaults to its address, port 2220',
-    )
-    .option(
-      '--provider <name>',
-      `with --profile: the hosting provider of this machine, or ${OWN_HARDWARE} if you own it`,
-    )
-    .option('--provider-law <laws>', 'the hosting provider’s jurisdiction, such as US')
-    .option('--address <host>', 'with --profile: where the server reaches this machine, if not at --listen')
-    .option(
-      '--zones <zones>',
-      'with --profile: the availability zones whose HSMs it runs, separated by commas (default: all)',
-    ),
-);
-
-export type AddOptions = OptionsOf<typeof addRegistrationOptions>;
-
-/** Adds the options for backups and their restore, except `--restore`. `lockholm init` has them too. */
+/** Adds the options of `lockholm init` for backups and their restore, except `--restore`. */
 export const addBackupOptions = optionGroup((command) =>
   command
     .addOption(
@@ -61,12 +50,5 @@ export const addBackupOptions = optionGroup((command) =>
     .option('--yes', 'with --stolen, or when restoring a tenant’s HSMs: do not ask for confirmation'),
 );
 
-export const addRecoveryOptions = optionGroup((command) =>
-  addBackupOptions(command).option(
-    '--restore <secrets>',
-    'with --profile: replace a lost machine, using the secrets in this folder',
-    parsePath,
-  ),
-);
-
-export type RecoveryOptions = OptionsOf<typeof addRecoveryOptions>;
+/** `restore` is the folder with the secrets of a lost machine. */
+export type RecoveryOptions = OptionsOf<typeof addBackupOptions> & { readonly restore?: string };

@@ -87,7 +87,7 @@ const none = (): readonly Fact[] => [];
  * Returns the name of an HSM host's user. It contains a command from version 0.4.0, and cannot change because
  * stored declarations use it.
  */
-export const hsmHostUser = (host: string): string => `lockholm hsm host on ${host}`;
+export const hsmHostUser = (host: string): string => `of the HSM host ${host}`;
 
 const hsmMachine = (kind: 'hsm-host' | 'tenant-hsm-host') =>
   ({

@@ -244,8 +244,8 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
 
 /**
  * Omits the two backup records that the custody report always needs. The newest record shows until when the
- * cluster had HSMs. The newest backup that the server's seal could decrypt shows that the cluster once had
- * automatic unlock, which release 0.3.0 did not record in the cluster's row.
+ * cluster had HSMs. The newest backup that the server's seal could decrypt shows that the seal could
+ * once decrypt the cluster's keys.
  */
 function withoutEvidence(newestFirst: readonly StoredBackup[]): readonly StoredBackup[] {
   const underSeal = newestFirst.find(

@@ -48,10 +48,10 @@ export function progressOf(
 ): Progress | undefined {
   const { value: cluster } = stored;
   // Record the new name of any machine that was renamed.
-  for (const { id, names } of machinesOf(cluster)) {
+  for (const { id, names, since } of machinesOf(cluster)) {
     const name = parts.host.find({ account: cluster.account, machine: id })?.machine;
     if (name === undefined || name === names.at(-1)) continue;
-    const change = putCluster(stored, { machines: withMachine(cluster, id, name) });
+    const change = putCluster(stored, { machines: withMachine(cluster, id, name, { since }) });
     return { change, event: eventOf(cluster, 'UpdateCluster') };
   }
   for (const hsm of membersOf(stored.value)) {

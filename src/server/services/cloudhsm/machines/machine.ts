@@ -50,11 +50,8 @@ export interface TenantMachine {
  * by the machine id.
  */
 export const LOST_HOSTS = 'hsm-host-given-up/';
-/**
- * `time` is when the host was marked as lost, in milliseconds since the epoch. Rows that release 0.4.0 wrote
- * lack it.
- */
-export const lostHostTable = settingTable.as<{ readonly time?: number }>();
+/** `time` is when the host was marked as lost, in milliseconds since the epoch. */
+export const lostHostTable = settingTable.as<{ readonly time: number }>();
 
 export interface MachineProvider {
   /** A company's name, or `OWN_HARDWARE` (custody/jurisdictions.ts) if the account owns the machine. */

@@ -5,7 +5,7 @@
 
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../../base/errors.ts';
-import { headerOfBackup } from '../../../../keys/hsm/client/backup-header.ts';
+import { FormatVersionError, headerOfBackup } from '../../../../keys/hsm/client/backup-header.ts';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import { BACKUP_PART_SIZE } from '../../../../keys/hsm-host/backup-files.ts';
 import type { Location } from '../../../../keys/hsm-host/hosts.ts';
@@ -151,9 +151,15 @@ export const getHsmImage = operation('GetHsmImage', {
 });
 
 function headerOf(start: Buffer): Buffer {
-  const header = headerOfBackup(start);
-  if (header === undefined) throw invalidRequest('The image is not a backup of an HSM.');
-  return header;
+  try {
+    const header = headerOfBackup(start);
+    if (header !== undefined) return header;
+  } catch (error) {
+    if (error instanceof FormatVersionError)
+      throw invalidRequest(`The image cannot be used: ${error.message}.`);
+    throw error;
+  }
+  throw invalidRequest('The image is not a backup of an HSM.');
 }
 
 async function readImage(

@@ -22,7 +22,7 @@ export interface RegisteredHsmMachine extends RegisteredMachine {
 export function machinesOfClusters(clusters: readonly ClusterRecord[]): readonly RegisteredHsmMachine[] {
   const found = new Map<string, RegisteredHsmMachine>();
   for (const cluster of clusters.toSorted((a, b) => a.created - b.created))
-    for (const { id, names, since = null } of machinesOf(cluster)) {
+    for (const { id, names, since } of machinesOf(cluster)) {
       const isTenants = isTenantMachine(id);
       const owner = isTenants ? cluster.account : 'operator';
       const known = found.get(`${owner}/${id}`);
@@ -32,7 +32,7 @@ export function machinesOfClusters(clusters: readonly ClusterRecord[]): readonly
         id,
         owner,
         names: withLatest(known?.names ?? [], names),
-        admitted: known === undefined ? since : earlier(known.admitted, since),
+        admitted: Math.min(known?.admitted ?? since, since),
         end: null,
         hsms: (known?.hsms ?? 0) + hsms,
       });
@@ -47,7 +47,7 @@ export async function registeredHsmHosts(rows: Rows): Promise<readonly Registere
     .filter(({ kind }) => kind === 'hsm-host')
     .map((machine) => {
       const row = givenUp.find(({ id }) => id === LOST_HOSTS + machine.id);
-      return row ? { ...machine, end: { how: 'given-up', time: row.value.time ?? null } } : machine;
+      return row ? { ...machine, end: { how: 'given-up', time: row.value.time } } : machine;
     });
 }
 
@@ -83,10 +83,3 @@ const withLatest = (names: readonly string[], latest: readonly string[]): readon
   ...names.filter((name) => !latest.includes(name)),
   ...latest,
 ];
-
-/**
- * Returns the earlier time. Null means that the time was not recorded, and is earlier than all recorded
- * times.
- */
-const earlier = (a: number | null, b: number | null): number | null =>
-  a === null || b === null ? null : Math.min(a, b);

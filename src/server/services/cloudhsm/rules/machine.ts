@@ -97,7 +97,7 @@ export async function placeHsm(
   { host: hosts, rows }: Pick<CloudHsm, 'host' | 'rows'>,
   since: number,
 ): Promise<Placement> {
-  const { elsewhere: _first, machines: _machines, machineNames: _names, ...unplaced } = cluster;
+  const { elsewhere: _first, machines: _machines, ...unplaced } = cluster;
   // `elsewhere` is the id of the remote machine that got the cluster's first HSM. A new first HSM starts
   // afresh.
   const known: ClusterRecord = isFirst ? unplaced : cluster;
