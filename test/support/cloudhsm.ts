@@ -101,10 +101,7 @@ export class HsmUser {
     return (await this.cluster(clusterId))?.Hsms?.find(({ HsmId }) => HsmId === hsmId);
   }
 
-  /**
-   * Returns HOST:PORT. DescribeClusters shows no port if it is 2223, and commit 3af76ff0 none for a local
-   * HSM.
-   */
+  /** Returns HOST:PORT. DescribeClusters shows no port if it is 2223. */
   async addressOf(clusterId: string, hsmId: string): Promise<string> {
     const shown = (await this.hsm(clusterId, hsmId))?.EniIp ?? '';
     return shown.includes(':') ? shown : `${shown}:${this.port}`;

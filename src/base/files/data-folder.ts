@@ -2,10 +2,11 @@
  * Opens the data folder, and refuses one with a wrong owner, mode or format. The file VERSION marks a folder
  * as Lockholm's (docs/internals/formats/store.md).
  */
-import { developmentDataMessage } from '../development-data.ts';
+
 import { constants, existsSync, readFileSync, statSync } from 'node:fs';
 import { access, chmod, mkdir, readdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { developmentDataMessage } from '../development-data.ts';
 import { readFileIfExists, replaceFileDurably, syncFolder } from './durable-file.ts';
 import { findFilesOpenToOthers } from './private-files.ts';
 
@@ -20,7 +21,14 @@ import { findFilesOpenToOthers } from './private-files.ts';
  * - `path`: its path is too long.
  * - `full`: its disk is full.
  */
-export type DataFolderErrorCode = 'locked' | 'permissions' | 'foreign' | 'development' | 'newer-format' | 'path' | 'full';
+export type DataFolderErrorCode =
+  | 'locked'
+  | 'permissions'
+  | 'foreign'
+  | 'development'
+  | 'newer-format'
+  | 'path'
+  | 'full';
 
 /** Thrown if the data folder cannot be used. The message is meant for the operator. */
 export class DataFolderError extends Error {
@@ -64,8 +72,8 @@ export const hasMarkerFile = (folder: string): boolean => existsSync(join(folder
 
 /**
  * Throws DataFolderError `development` if a development version wrote the folder, which may be that of a
- * server, a node or a host. It only reads. A folder that is missing or unreadable passes, because the code that
- * uses the folder reports the cause.
+ * server, a node or a host. It only reads. A folder that is missing or unreadable passes, because the code
+ * that uses the folder reports the cause.
  */
 export function refuseDevelopmentFolder(folder: string): void {
   if (hasDevelopmentMark(folder))

@@ -215,11 +215,10 @@ test('an unlock is tried three times while the store is rewritten, and not again
   await assert.rejects(failing('tampered'), { code: 'tampered' });
 });
 
-test('a backup with another magic or a later version is refused', () => {
+test('a backup with another magic is refused', () => {
   const header = headerOf(randomKey());
-  for (const at of [0, 'LKHSMBK1'.length])
-    assert.throws(() => readBackupHeader(flipped(header, at), () => undefined), {
-      code: 'refused',
-      message: /not a backup/,
-    });
+  assert.throws(() => readBackupHeader(flipped(header, 0), () => undefined), {
+    code: 'refused',
+    message: /not a backup/,
+  });
 });

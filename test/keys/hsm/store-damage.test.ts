@@ -175,7 +175,7 @@ test("a superblock is not authentic under another store's key", (t) => {
   assert.equal(store.authentic, false);
 });
 
-test('a slot that is torn, changed or of another format counts as empty', (t) => {
+test('a slot that is torn, changed or of another format is not parsed', (t) => {
   const block = createStore(t).store.facts ?? assert.fail();
   const slot = formatSuperblock(block);
   const withHash = (bytes: Buffer) => Buffer.concat([bytes, hash('sha256', bytes, 'buffer')]);
@@ -183,7 +183,7 @@ test('a slot that is torn, changed or of another format counts as empty', (t) =>
     torn: slot.subarray(0, -1),
     changed: flipped(slot, 20),
     'another magic': withHash(flipped(slot.subarray(0, -32), 0)),
-    'another version': formatSuperblock({ ...block, version: 2 }),
+    'another version': formatSuperblock({ ...block, version: block.version + 1 }),
     'no body': withHash(Buffer.concat([slot.subarray(0, 8)], 12)),
   };
   assert.equal(readSuperblock(slot)?.generation, block.generation);

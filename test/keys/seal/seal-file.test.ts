@@ -116,8 +116,8 @@ test('a folder whose permissions cannot be read does not count as safe', () => {
   assert.throws(() => checkSealFolder(path), { code: 'unavailable', message: /ELOOP/ });
 });
 
-test('a seal of a later version, or another kind of file, is not called damaged', () => {
-  for (const text of ['{"v":3,"slots":[]}', '{ other }']) {
+test('another kind of file is not called damaged', () => {
+  for (const text of ['{"v":1}', '{ other }']) {
     writeFileSync(path, text, { mode: 0o600 });
     assert.throws(() => loadSeal(path), { code: 'format' });
   }

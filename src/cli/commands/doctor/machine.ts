@@ -12,7 +12,7 @@ import { readBackupTarget } from '../../../keys/hsm-host/backup-target.ts';
 import { waitingFor } from '../../../keys/seal/state.ts';
 import { type MachineCheck, machineKinds } from '../../../server/platform/machines/kinds.ts';
 import type { KindName } from '../../../server/platform/machines/names.ts';
-import { findFolderUser } from '../../../server/supervisor/claim-folder.ts';
+import { findFolderUser, refuseDevelopmentHost } from '../../../server/supervisor/claim-folder.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import type { ProfileOptions } from '../../client/api-profile.ts';
 import { commandLine } from '../../client/command-line.ts';
@@ -58,6 +58,11 @@ const folder: Check = (doctorContext) => {
   const { link, title } = kindOf(doctorContext);
   const path = quoteForShell(data);
   if (!existsSync(data)) return fault(`${data} does not exist. Mount its disk, or if that is lost:`, RESTORE);
+  try {
+    refuseDevelopmentHost(doctorContext.settings);
+  } catch (error) {
+    return fault(messageOf(error), doctorContext.set('data=/DISK/new-data'));
+  }
   const isForeign = (findFolderUser(data) ?? link) !== link;
   return passUnless(
     isForeign &&

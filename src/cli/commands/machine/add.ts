@@ -14,6 +14,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { stringify } from 'yaml';
 import { messageOf } from '../../../base/errors.ts';
+import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
 import { actAsOwner, findOtherOwner } from '../../../base/files/folder-owner.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
@@ -256,6 +257,7 @@ async function printEntry(code: MachineCode, { key, ...given }: Given): Promise<
 
 async function addToFile(code: MachineCode, given: Given, config: string): Promise<void> {
   const before = loadSettingsFile(config);
+  refuseDevelopmentFolder(before.data);
   requireServerFor(code, before, config);
   const { entry, entries, earlier } = withMachine(
     hostsIn(before),
