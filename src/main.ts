@@ -81,7 +81,7 @@ const keyHost: KeyHostParts = {
 // configuration file only if the user names it.
 const hsmHost: HsmHostParts = {
   inspect: async (given) =>
-    (await import('./server/supervisor/serve-hsms.ts')).inspectHostFolder(readSettings(given).data),
+    (await import('./server/supervisor/serve-hsms.ts')).inspectBeforeStart(readSettings(given)),
   start: async (given, backupTarget) =>
     (await import('./server/supervisor/serve-hsms.ts')).serveHsms(readSettings(given), backupTarget),
 };
@@ -89,9 +89,6 @@ const volumeHost: VolumeHostParts = {
   start: async (given) =>
     (await import('./server/supervisor/serve-volumes.ts')).serveVolumes(readSettings(given)),
 };
-
-const refuseDevelopmentHost = async (settings: Settings): Promise<void> =>
-  (await import('./server/supervisor/claim-folder.ts')).refuseDevelopmentHost(settings);
 
 type Runner = (given: Flags, settings: Settings) => Promise<void>;
 const runHsms: Runner = async (given, { servers }) =>
@@ -118,16 +115,13 @@ const commands = new Map<string, Register>([
         async check(given) {
           const settings = serverSettingsFor(given);
           if (settings.as === 'server') return startProblems(settings);
-          await refuseDevelopmentHost(settings);
-          return [];
+          return (await import('./server/supervisor/check.ts')).findHostProblems(settings);
         },
         findMachine(given) {
           const settings = serverSettingsFor(given);
           const { as } = settings;
           const config = findSettingsFile(given.config);
-          if (as === 'server') return undefined;
-          return () =>
-            refuseDevelopmentHost(settings).then(() => runners[as]({ ...given, config }, settings));
+          return as === 'server' ? undefined : () => runners[as]({ ...given, config }, settings);
         },
         async start(given) {
           const { serve } = await import('./server/supervisor/serve.ts');

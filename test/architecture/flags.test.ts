@@ -52,9 +52,10 @@ test('no interface repeats the flags of a command', () => {
       // Commands check that they have a flag for each member of these two.
       'src/cli/commands/audit/filter.ts',
       'src/cli/commands/volume/link.ts',
-      // These two are not about flags.
+      // These three are not about flags.
       'src/cli/pkcs11-bridge/cluster.ts',
       'src/cli/commands/init/restore.ts',
+      'src/cli/commands/machine/tenant/options.ts',
     ].toSorted(),
   );
 });

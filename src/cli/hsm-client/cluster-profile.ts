@@ -8,7 +8,7 @@ import { readdir } from 'node:fs/promises';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../base/files/missing-files.ts';
 import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
-import { callOperatorIfRunning } from '../client/operator-client.ts';
+import { callOperatorIfRunning, OperatorFailure } from '../client/operator-client.ts';
 import { readState, statePath, writePrivateFile, writeState } from '../installation/user-state.ts';
 import { Failure } from '../terminal/failure.ts';
 
@@ -100,6 +100,13 @@ export async function replaceSavedAnchor(clusterId: string, former: string, next
 export const existingFile = (path: string | undefined): string | undefined =>
   path !== undefined && existsSync(path) ? path : undefined;
 
-/** The clusters of the server on the folder `data`, if this user can reach its socket. */
-export const localClusters = async (data: string): Promise<HsmClusters['Clusters']> =>
-  (await callOperatorIfRunning(data, 'ListHsmClusters', {}))?.Clusters ?? [];
+/**
+ * The clusters of the server on the folder `data`, if this user can reach its socket. The list is empty if a
+ * host runs on that folder, as on a tenant's own machine.
+ */
+export async function localClusters(data: string): Promise<HsmClusters['Clusters']> {
+  const listed = await callOperatorIfRunning(data, 'ListHsmClusters', {}).catch((error: unknown) => {
+    if (!(error instanceof OperatorFailure && error.code === 'MachineException')) throw error;
+  });
+  return listed?.Clusters ?? [];
+}

@@ -13,6 +13,7 @@ import { nextSealPath, ServerSeal } from '../../keys/seal/server-seal.ts';
 import type { Settings } from '../settings/settings.ts';
 import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
 import { claimFolder } from '../supervisor/claim-folder.ts';
+import { refuseDevelopmentHost } from '../supervisor/development-host.ts';
 import { onStopRequest } from '../supervisor/machine-socket.ts';
 import { openAndLog } from '../supervisor/sealed.ts';
 import { HostedSeal } from './hosted-seal.ts';
@@ -84,9 +85,13 @@ export async function serveKeys(settings: Settings, read: () => Settings): Promi
   };
 }
 
-async function claimDataFolder({ data, keyHost }: Settings, closing: AsyncDisposableStack): Promise<string> {
+async function claimDataFolder(
+  { data, seal, keyHost }: Settings,
+  closing: AsyncDisposableStack,
+): Promise<string> {
   if (keyHost !== null)
     throw new Error('These settings have key-host, so they are a server’s. A key host needs its own.');
+  refuseDevelopmentHost({ data, seal });
   const claimed = await claimFolder(data, KEY_HOST);
   closing.defer(claimed.unlock);
   return claimed.data;

@@ -16,6 +16,7 @@ import { needsRebuild, requireSpaceForRebuild } from '../platform/database/sqlit
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import { withIssuerKeys } from '../settings/issuer-files.ts';
 import { namedFiles, type Settings } from '../settings/settings.ts';
+import { refuseDevelopmentHost } from './development-host.ts';
 import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from './preflight.ts';
 
 /**
@@ -77,4 +78,14 @@ export function requireReadable(path: string, data: string): void {
   throw new Error(
     `The server's user cannot read ${path}. Check the folders above it, and run: chown ${uid} ${quoteForShell(path)}`,
   );
+}
+
+/** Returns why a key, HSM or volume host could not start on its data folder and seal. */
+export function findHostProblems(settings: Settings): readonly string[] {
+  try {
+    refuseDevelopmentHost(settings);
+    return [];
+  } catch (error) {
+    return [messageOf(error)];
+  }
 }

@@ -5,11 +5,10 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { DataFolderError, openDataFolder, refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
+import { DataFolderError, openDataFolder } from '../../base/files/data-folder.ts';
 import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { type HostKind, HSM_HOST, KEY_HOST } from '../../keys/hosts/preshared-key.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
-import { refuseSealOfOtherVersion } from '../../keys/seal/file/file.ts';
 import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
 
 /**
@@ -35,18 +34,6 @@ export function requireOwnFolder(data: string, claimant: HostKind | 'server'): v
     'foreign',
     `${data} is the data folder of ${title}: choose another one with --data`,
   );
-}
-
-/** Throws if a development version wrote the data folder or the seal of a host. It only reads. */
-export function refuseDevelopmentHost({
-  data,
-  seal,
-}: {
-  readonly data: string;
-  readonly seal: string;
-}): void {
-  refuseDevelopmentFolder(data);
-  refuseSealOfOtherVersion(seal);
 }
 
 /** Opens and locks the folder of a host. Rejects with DataFolderError. */

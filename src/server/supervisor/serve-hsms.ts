@@ -22,6 +22,7 @@ import { hostSecretOf } from '../../keys/seal/file/host-secret.ts';
 import type { Settings } from '../settings/settings.ts';
 import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
 import { claimFolder } from './claim-folder.ts';
+import { refuseDevelopmentHost } from './development-host.ts';
 import { ensureMachineId } from './machine-id.ts';
 import { machineState, onStopRequest, serveMachineSocket } from './machine-socket.ts';
 import type { Stopped } from './running-server.ts';
@@ -38,6 +39,12 @@ export const inspectHostFolder = async (data: string): Promise<HostFolder> => ({
   hasHadHsms: existsSync(hsmsPath(data)),
   backupTarget: await readBackupTarget(data),
 });
+
+/** Like `inspectHostFolder`, but first refuses the folder or seal of a development version. */
+export async function inspectBeforeStart(settings: Pick<Settings, 'data' | 'seal'>): Promise<HostFolder> {
+  refuseDevelopmentHost(settings);
+  return inspectHostFolder(settings.data);
+}
 
 /**
  * Prepares and locks the data folder, then listens for a server. On failure it rejects without starting any

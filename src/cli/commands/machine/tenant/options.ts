@@ -5,7 +5,7 @@ import { type OptionsOf, optionGroup } from '../../../terminal/options.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
 import { USER_HELP } from '../../key-store/options.ts';
 
-/** The options with which a machine registers itself in an account. */
+/** How a machine registers itself in an account. The values come from its settings, or from `init`. */
 export interface AddOptions {
   readonly data: string;
   readonly profile?: string;
