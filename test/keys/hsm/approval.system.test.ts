@@ -3,6 +3,7 @@ import { afterEach, test } from 'node:test';
 import { kinds } from '../../../src/keys/hsm/files/objects.ts';
 import type { Change } from '../../../src/keys/hsm/files/vault.ts';
 import { JoinInbox } from '../../../src/keys/hsm/members/replica.ts';
+import { PEER_VERSION } from '../../../src/keys/hsm/protocol/peer-messages.ts';
 import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
 import type { HostedHsm } from '../../support/hsm-host.ts';
 import { UntrustedPeer } from '../../support/untrusted-peer.ts';
@@ -136,8 +137,8 @@ test('a member with an older version of the protocol is refused with a message',
   const peer = new UntrustedPeer(SECOND, first.plan.clusterId);
   await approve(cluster, first, SECOND, peer.identity);
   await peer.connect(first);
-  assert.equal(await refusal(peer.meet(1)), 'refused');
-  assert.equal(await refusal(peer.meet(2)), 'done');
+  assert.equal(await refusal(peer.meet(PEER_VERSION - 1)), 'refused');
+  assert.equal(await refusal(peer.meet(PEER_VERSION)), 'done');
 });
 
 test('a wrapped key is not returned if a member disconnects before it has recorded the export', async () => {

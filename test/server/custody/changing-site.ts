@@ -124,7 +124,7 @@ export class Site {
     await this.#writeCluster({
       ...{ account: ACCOUNT, region: REGION, id, family: id, state: 'ACTIVE', start: 'attended', created },
       ...{ subnets: {}, tags: [], nextBackup: 0, hsms: [isOnServer ? hsm : { ...hsm, machine: 'hsms' }] },
-      ...(!isOnServer && { elsewhere: 'hsms', machines: [{ id: 'hsms', names: [HSM_HOST] }] }),
+      ...(!isOnServer && { elsewhere: 'hsms', machines: [{ id: 'hsms', names: [HSM_HOST], since: 0 }] }),
       ...more,
     });
     return id;
