@@ -21,7 +21,7 @@ import { KEY_HOST, readPresharedKey } from '../../keys/hosts/preshared-key.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { findHsmHome } from '../../keys/hsm-host/home.ts';
 import { requireSealFolder } from '../../keys/seal/create.ts';
-import { loadSeal } from '../../keys/seal/file/file.ts';
+import { loadSeal, refuseSealOfOtherVersion } from '../../keys/seal/file/file.ts';
 import { requireUnusedSeal } from '../../keys/seal/owner.ts';
 import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
 import { isReplacing } from '../backup/replace-data.ts';
@@ -45,6 +45,7 @@ export async function checkEveryStart(
   refuseDevelopmentData(settings);
   findTemporaryFolder();
   const initFiles = settings.init === null ? [] : await checkInit(settings.init);
+  refuseSealOfOtherVersion(settings.seal);
   if (settings.store !== null) checkNodeStart(settings);
   if (isNewServer(settings)) {
     // Check the permissions of a folder that cannot be entered, as after a restore by root. Such a folder

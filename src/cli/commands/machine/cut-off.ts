@@ -5,6 +5,7 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { messageOf } from '../../../base/errors.ts';
+import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { lockDataFolder } from '../../../base/files/data-lock.ts';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
 import type { CutOff } from '../../../server/key-host/operator.ts';
@@ -22,17 +23,9 @@ import { print, printJson } from '../../terminal/output.ts';
 import { parseTime } from '../audit/filter.ts';
 import { showUses } from './uses.ts';
 
-/**
- * Registers the command. `hidden` is true for its former name, `key cut-off`, which still works because the
- * command is used in emergencies.
- */
-export function registerCutOff(
-  parent: Command,
-  settingsFor: (flags: Flags) => Settings,
-  hidden = false,
-): void {
+export function registerCutOff(parent: Command, settingsFor: (flags: Flags) => Settings): void {
   const command = parent
-    .command('cut-off', { hidden })
+    .command('cut-off')
     .summary('Revoke all servers’ access to this key host')
     .description(
       'Revoke all servers’ access to this key host. Run this command on the key host. It stops all use of keys by the servers, replaces their pre-shared key, and shows which keys were used.',
@@ -95,6 +88,7 @@ const readUses = ({ data }: Settings, question: UseQuestion): Promise<UseReport>
  * the old key in memory, and prevents one from starting with it.
  */
 async function cutOffWhileStopped({ data, keyHostKey }: Settings, unanswered: unknown): Promise<CutOff> {
+  refuseDevelopmentFolder(data);
   using _owner = actAsOwner(data);
   const unlock = await lockDataFolder(data, 'lock').catch((cause: unknown) => {
     throw new Failure(

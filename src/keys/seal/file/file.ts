@@ -25,6 +25,7 @@ import {
 } from 'node:fs';
 import { dirname } from 'node:path';
 import { randomBytes } from '../../../base/crypto/random.ts';
+import { developmentDataMessage } from '../../../base/development-data.ts';
 import { keyHandle } from '../../engine/key-handle.ts';
 import {
   closeSeal,
@@ -36,7 +37,7 @@ import {
   type Slot,
 } from './document.ts';
 import { SealError } from './error.ts';
-import { encodeSeal, parseSeal, ROOT_KEY_SIZE } from './format.ts';
+import { encodeSeal, parseSeal, ROOT_KEY_SIZE, type SealProblem } from './format.ts';
 import { syncFolder } from './sync-folder.ts';
 
 /** Permission bits: any access by the group or other users, and (below) write access only. */
@@ -48,7 +49,7 @@ const PRIVATE = 0o600;
 const MAX_SIZE = 16 * 1024 * 1024;
 
 export interface LoadedSeal {
-  /** The parsed seal. A version 1 seal is converted to a document with one file slot. */
+  /** The parsed seal. A plain seal is converted to a document with one file slot. */
   readonly seal: SealDocument;
   /** The hash of the file. */
   readonly sha256: string;
@@ -62,7 +63,7 @@ function newPlainSeal(): Buffer {
 }
 
 /**
- * Durably creates the seal of a new data folder, by default of version 1. Throws SealError if a seal exists.
+ * Durably creates the seal of a new data folder, by default a plain one. Throws SealError if a seal exists.
  */
 export function createSealFile(path: string, content: string | Buffer = newPlainSeal()): void {
   if (existsSync(path)) throw new SealError('exists', `${path} exists already; a seal is never overwritten.`);
@@ -131,6 +132,18 @@ export function loadSeal(path: string): LoadedSeal {
   }
 }
 
+/**
+ * Throws SealError if another version of Lockholm wrote the seal, so that a command can refuse it before it
+ * writes anything. Other problems are left to the code that uses the seal.
+ */
+export function refuseSealOfOtherVersion(path: string): void {
+  try {
+    loadSeal(path);
+  } catch (error) {
+    if (error instanceof SealError && (error.code === 'development' || error.code === 'newer')) throw error;
+  }
+}
+
 function parse(text: Buffer, path: string): SealDocument {
   if (text.toString('ascii', 0, 1) === '{') {
     const seal = parseDocument(text.toString());
@@ -146,10 +159,15 @@ function parse(text: Buffer, path: string): SealDocument {
   );
 }
 
-const invalid = (problem: 'torn' | 'format', path: string): SealError =>
-  problem === 'torn'
-    ? new SealError('torn', `${path} is damaged. Put back the copy of it that you keep apart from the data.`)
-    : new SealError('format', `${path} is not a seal file of this version of Lockholm. Check --seal.`);
+function invalid(problem: SealProblem, path: string): SealError {
+  const messages = {
+    torn: `${path} is damaged. Put back the copy of it that you keep apart from the data.`,
+    format: `${path} is not a seal file of Lockholm. Check --seal.`,
+    development: `${developmentDataMessage(`The seal ${path}`)}.`,
+    newer: `The seal ${path} was written by a newer version of Lockholm. Run that version or a later one.`,
+  };
+  return new SealError(problem, messages[problem]);
+}
 
 /** Unseals with the key of a slot, and erases that key. Throws SealError. */
 export function requireOpened(seal: SealDocument, slot: Slot, slotKey: Uint8Array): SealKeys {
