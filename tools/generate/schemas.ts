@@ -1,10 +1,12 @@
-/** Writes schemas/: the JSON schemas for the input and output of commands. */
-import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+/** Writes schemas/: the JSON schemas for the input and output of commands, and the API's service model. */
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import * as lockholm from '../../src/base/aws/shapes/lockholm.ts';
 import { factsSchema } from '../../src/custody/facts-file.ts';
 import { reportSchema } from '../../src/server/custody/model/schema.ts';
 import { initSchema } from '../../src/server/operator/init/schema.ts';
 import { decisionCaseSchema } from '../../src/server/platform/auth/decision-case.ts';
+import { botocoreModel } from './parts/botocore-model.ts';
 
 const folder = join(import.meta.dirname, '../../schemas');
 mkdirSync(folder, { recursive: true });
@@ -13,7 +15,7 @@ for (const [name, schema] of Object.entries({
   'custody-facts': factsSchema(),
   'policy-decision-case': decisionCaseSchema,
   init: initSchema,
+  // Packages ship this folder, and `aws configure add-model` needs the model.
+  'lockholm-service': botocoreModel(lockholm, 'Answers who could read the keys and buckets of your account.'),
 }))
   writeFileSync(join(folder, `${name}.json`), `${JSON.stringify(schema, null, 2)}\n`);
-// Packages ship this folder, and `aws configure add-model` needs the model.
-copyFileSync(join(import.meta.dirname, '../models/lockholm.json'), join(folder, 'lockholm-service.json'));

@@ -1,6 +1,7 @@
 /**
- * Helpers that define the input and output shapes of the operator's API operations, and derive TypeScript
- * types from them. Each field is thus declared once, for the wire format, the server and the CLI.
+ * Helpers that define the input and output shapes of operations, and derive TypeScript types from them. Each
+ * field is thus declared once, for the wire format, the server and the CLI. The operator's API uses them, and
+ * so do the APIs `lockholm` and `xks` (declare-api.ts).
  */
 import type { Shape, StructureShape } from './shape.ts';
 
@@ -39,7 +40,9 @@ type StructureValue<S, Blob> = S extends {
     ? Readonly<Record<string, unknown>>
     : Flat<
         { readonly [Name in keyof M as Name extends Required ? Name : never]: ValueOf<M[Name], Blob> } & {
-          readonly [Name in keyof M as Name extends Required ? never : Name]?: ValueOf<M[Name], Blob>;
+          readonly [Name in keyof M as Name extends Required ? never : Name]?:
+            | ValueOf<M[Name], Blob>
+            | undefined;
         }
       >
   : never;

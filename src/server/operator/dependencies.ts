@@ -30,7 +30,7 @@ export interface Dependency {
   /** The service's address, without credentials. */
   readonly Target: string;
   /** Why the service cannot be used. It is absent if the test passed. */
-  readonly Problem?: string;
+  readonly Problem?: string | undefined;
 }
 
 export type Test = readonly [setting: string, target: string, run: () => Promise<unknown>];

@@ -1,6 +1,6 @@
 import type { StructureShape } from '../shape.ts';
 
-/** One operation of a service model, as the generated files list it. */
+/** One operation of a service model. */
 export interface OperationModel<Input = unknown, Output = unknown> {
   /** Carries the types for the compiler, and never has a value. */
   readonly types?: { readonly input: Input; readonly output: Output };
@@ -10,7 +10,7 @@ export interface OperationModel<Input = unknown, Output = unknown> {
   readonly output: StructureShape | null;
 }
 
-/** A generated file of this folder, imported as a namespace. */
+/** A service's file in this folder, imported as a namespace. */
 export interface Model {
   readonly metadata: {
     readonly serviceFullName: string;

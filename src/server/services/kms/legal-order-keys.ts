@@ -25,8 +25,8 @@ import { isUsableMaterial } from './rules/imported-material.ts';
 export interface GivenCiphertext {
   readonly KeyId: string;
   readonly CiphertextBlob: string;
-  readonly EncryptionContext?: EncryptionContext;
-  readonly EncryptionAlgorithm?: 'SYMMETRIC_DEFAULT' | 'RSAES_OAEP_SHA_1' | 'RSAES_OAEP_SHA_256';
+  readonly EncryptionContext?: EncryptionContext | undefined;
+  readonly EncryptionAlgorithm?: 'SYMMETRIC_DEFAULT' | 'RSAES_OAEP_SHA_1' | 'RSAES_OAEP_SHA_256' | undefined;
 }
 
 /** The reasons that an order's report gives for an item that is not decrypted. */

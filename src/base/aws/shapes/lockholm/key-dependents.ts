@@ -1,0 +1,97 @@
+/** The operations that show which data needs a KMS key, and what moving it to another key would change. */
+import { declareOperations, doc, integer, type RequestOf, type ResponseOf } from '../../declare-api.ts';
+import { count, flag, listOf, oneOf, structure, text, type ValueOf } from '../../operator-shapes.ts';
+import { name } from './common.ts';
+import { rating } from './custody.ts';
+
+const dependentKind = oneOf('bucket', 'volume', 'snapshot', 'xks-proxy');
+
+const keyDependent = structure(
+  {
+    Kind: doc(dependentKind, 'The type of the resource.'),
+    Name: doc(text, 'The name of a bucket, or the id of a volume or snapshot.'),
+    Objects: doc(integer, 'For a bucket: the object versions under the key.'),
+    HasUploads: doc(flag, 'For a bucket: whether an unfinished upload is under the key.'),
+    IsDefault: doc(flag, 'For a bucket: whether new objects get the key.'),
+    IsAttached: doc(flag, 'For a volume: whether it is attached.'),
+  },
+  ['Objects', 'HasUploads', 'IsDefault', 'IsAttached'],
+);
+export type KeyDependent = ValueOf<typeof keyDependent>;
+
+const objectPrefix = { ...text, max: 1024 };
+
+const bucketUse = oneOf('read', 'write', 'write-in-parts');
+export type BucketUse = ValueOf<typeof bucketUse>;
+
+const accessLoss = structure(
+  {
+    Principal: doc(text, 'The ARN of a user, a role or the root of an account, or "anybody".'),
+    Uses: doc(listOf(bucketUse), 'What it could no longer do with the objects.'),
+    IsCertain: doc(flag, 'False if it depends on conditions, or on the policies of another account.'),
+    Note: doc(text, 'Present if the steps are not enough for this principal.'),
+  },
+  ['Note'],
+);
+export type AccessLoss = ValueOf<typeof accessLoss>;
+
+const worseAnswer = structure({
+  Name: doc(text, 'The name of the party.'),
+  Before: doc(rating, 'The answer under an old key.'),
+  After: doc(rating, 'The answer under the new key.'),
+});
+export type WorseAnswer = ValueOf<typeof worseAnswer>;
+
+export const keyDependentOperations = declareOperations({
+  ListKeyDependents: {
+    documentation: 'Lists the data of your account that needs a KMS key.',
+    input: structure({ KeyArn: doc(name, 'The ARN of a key of your account.') }),
+    output: structure({
+      Dependents: doc(listOf(keyDependent), 'At most 1,000. Data of other accounts is never listed.'),
+      Omitted: doc(integer, 'The number of further dependents.'),
+      IsVolumeDefault: doc(flag, 'Whether new encrypted volumes of its Region get the key.'),
+      Ciphertexts: doc(count, 'The ciphertexts that the key has produced. Clients may keep them anywhere.'),
+      OtherAccounts: doc(listOf(text), 'The other accounts that have received data keys or plaintexts.'),
+    }),
+  },
+
+  PreviewRekey: {
+    documentation:
+      "Reports who would lose access if a bucket's objects moved to another key, and for whom the " +
+      'custody answer would get worse. It changes nothing.',
+    input: structure(
+      {
+        Bucket: doc(name, 'The name of a bucket of your account.'),
+        KeyId: doc(name, 'The id, ARN or alias of the new key.'),
+        Prefix: doc(objectPrefix, 'Limits the move to the objects whose names begin with it.'),
+        IsExact: doc(flag, 'Whether Prefix is the whole name of one object.'),
+      },
+      ['Prefix', 'IsExact'],
+    ),
+    output: structure(
+      {
+        KeyArn: doc(text, 'The ARN of the new key.'),
+        Losses: doc(listOf(accessLoss), 'The principals that would lose access.'),
+        Worse: doc(listOf(worseAnswer), 'The parties whose custody answer would get worse.'),
+        Unchecked: doc(listOf(text), 'What could not be compared.'),
+        Steps: doc(
+          listOf(text),
+          'The commands to run before the move, so that the principals keep their access.',
+        ),
+        LaterSteps: doc(
+          listOf(text),
+          'The commands that remove the old key from the bucket policy afterwards.',
+        ),
+        Advice: doc(
+          text,
+          'A sentence that recommends versioning, if the key is in a key store and the bucket has none.',
+        ),
+      },
+      ['Advice'],
+    ),
+  },
+});
+
+export type ListKeyDependentsResponse = ResponseOf<typeof keyDependentOperations.ListKeyDependents>;
+export type PreviewRekeyRequest = RequestOf<typeof keyDependentOperations.PreviewRekey>;
+export type PreviewRekeyResponse = ResponseOf<typeof keyDependentOperations.PreviewRekey>;
