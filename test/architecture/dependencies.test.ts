@@ -10,7 +10,7 @@ interface Locked {
 }
 
 const manifest: Record<string, unknown> = JSON.parse(read('package.json'));
-const folders = ['', 'console/', 'site/'];
+const folders = ['', 'console/', 'site/', 'examples/ci/vitest/'];
 const installed = folders.flatMap((folder) => {
   const lock: { packages: Record<string, Locked> } = JSON.parse(read(`${folder}package-lock.json`));
   return Object.entries(lock.packages).flatMap(([path, locked]) =>

@@ -58,6 +58,8 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
     'pytest/conftest.py',
     'pytest/test_orders.py',
     'vitest/orders.test.ts',
+    'vitest/package-lock.json',
+    'vitest/package.json',
   ),
   'test/system/examples/files.system.test.ts': under(
     'examples',

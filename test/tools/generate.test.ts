@@ -21,6 +21,8 @@ mkdirSync(join(root, 'made'), { recursive: true });
 writeFileSync(join(root, 'made', 'page.json'), JSON.stringify({ subject }));
 `;
 
+const ATTRIBUTES = 'docs/page.md linguist-generated\nmade/*.json linguist-generated\n';
+
 let clone: Clone;
 beforeEach(() => {
   clone = new Clone();
@@ -32,6 +34,7 @@ beforeEach(() => {
   symlinkSync(process.execPath, join(clone.path, 'node_modules', '.bin', 'node'));
   clone.write('tools/generate/page.ts', generator);
   clone.write('src/subject.ts', "export const subject = 'keys';\n");
+  clone.write('.gitattributes', ATTRIBUTES);
   clone.write('docs/page.md', 'About keys\n');
   clone.write('made/page.json', '{"subject":"keys"}');
 });
@@ -65,4 +68,13 @@ test('a missing file is reported, and not created', async () => {
   rmSync(join(clone.path, 'made'), { recursive: true });
   assert.match((await check()) ?? '', /made\/page\.json/);
   assert.ok(!readdirSync(clone.path).includes('made'));
+});
+
+test('.gitattributes must mark the generated files, and no others', async () => {
+  clone.write('.gitattributes', 'docs/page.md linguist-generated\n');
+  assert.match((await check()) ?? '', /Mark these files .*\n {2}made\/page\.json/);
+  clone.write('.gitattributes', `${ATTRIBUTES}src/*.ts linguist-generated\n`);
+  assert.match((await check()) ?? '', /does not write them:\n {2}src\/subject\.ts/);
+  clone.write('.gitattributes', `${ATTRIBUTES}docs/deleted.md linguist-generated\n`);
+  assert.match((await check()) ?? '', /match no file:\n {2}docs\/deleted\.md/);
 });

@@ -1,7 +1,7 @@
 /** npm run generate: rewrites all generated files by running each other file of this folder. */
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, matchesGlob } from 'node:path';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
 
 /**
@@ -25,24 +25,55 @@ export const generate = async (root = inRoot()) => {
 };
 
 /**
- * Throws a Failure if a generated file is out of date. The generators run in a copy, so the clone is
- * unchanged.
+ * Throws a Failure if a generated file is out of date, or if .gitattributes does not mark the files that the
+ * generators write. The generators run in a copy, so the clone is unchanged.
  */
 export const checkGenerated = async () => {
   const copy = mkdtempSync(join(tmpdir(), 'lockholm-generate-'));
   try {
     for (const part of parts.filter((name) => existsSync(inRoot(name))))
       cpSync(inRoot(part), join(copy, part), { recursive: true });
+    // A later time then shows that a generator wrote the file.
+    for (const name of filesOf(copy)) utimesSync(join(copy, name), 0, 0);
     symlinkSync(inRoot('node_modules'), join(copy, 'node_modules'));
     await generate(copy);
-    const stale = filesOf(copy).filter((name) => !sameFile(inRoot(name), join(copy, name)));
-    if (stale.length === 0) return;
-    const names = stale.map((name) => `  ${name}`).join('\n');
-    throw new Failure(`Generated files are out of date: npm run generate, and commit them.\n${names}`);
+    const files = filesOf(copy);
+    refuse(
+      'Generated files are out of date: npm run generate, and commit them.',
+      files.filter((name) => !sameFile(inRoot(name), join(copy, name))),
+    );
+    checkAttributes(files, (name) => statSync(join(copy, name)).mtimeMs > 0);
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }
 };
+
+/**
+ * Checks the attribute `linguist-generated`, for which GitHub collapses a file in diffs. A file of which only
+ * a part is generated has the attribute unset. Other scripts draw the pictures in docs/images/.
+ */
+function checkAttributes(files: readonly string[], isWritten: (name: string) => boolean): void {
+  const lines = [...readFileSync(inRoot('.gitattributes'), 'utf8').matchAll(/^(\S+) (-?)linguist-generated$/gm)];
+  const rules = lines.map(([, pattern = '', minus]) => ({ pattern, isMarked: minus === '' }));
+  const ruleOf = (name: string) => rules.findLast(({ pattern }) => matchesGlob(name, pattern));
+  refuse(
+    'Mark these files as linguist-generated in .gitattributes:',
+    files.filter((name) => isWritten(name) && ruleOf(name) === undefined),
+  );
+  refuse(
+    '.gitattributes marks these files as linguist-generated, but npm run generate does not write them:',
+    files.filter((name) => !isWritten(name) && !name.startsWith('docs/images/') && ruleOf(name)?.isMarked),
+  );
+  refuse(
+    'These patterns in .gitattributes match no file:',
+    rules.map(({ pattern }) => pattern).filter((pattern) => !files.some((name) => matchesGlob(name, pattern))),
+  );
+}
+
+/** Throws a Failure that lists the names, if there are any. */
+function refuse(problem: string, names: readonly string[]): void {
+  if (names.length > 0) throw new Failure([problem, ...names.map((name) => `  ${name}`)].join('\n'));
+}
 
 /** Lists files recursively, so that output in an unexpected place is compared too. */
 const filesOf = (folder: string) =>

@@ -2,8 +2,10 @@
  * The frame format of all socket pairs between Lockholm's processes
  * (docs/internals/formats/engine-frames.md):
  *
- *   u32  length of what follows, 5 bytes to 1 MiB u32  request id, repeated by the reply u8   message code; 0
- * marks an error reply, whose body is a u8 error number and a text n    body
+ *   u32  length of what follows, 5 bytes to 1 MiB
+ *   u32  request id, repeated by the reply
+ *   u8   message code; 0 marks an error reply, whose body is a u8 error number and a text
+ *   n    body
  *
  * An engine's reply has the code of its request, and its error numbers index `engineErrorCodes`. For the
  * other protocols, see link.ts.
