@@ -13,7 +13,9 @@ await main(async () => {
   const { code } = await run(pinnedNode, [inRoot('node_modules/typescript/bin/tsc'), '--noEmit']);
   if (code !== 0) throw new Failure('Nothing was built, because the type check failed.');
   const program = await ensureBuilt('clone');
-  console.log(`The program is in ${relative(root, dirname(program))}/. To run it: bin/lockholm, or npm start`);
+  console.log(
+    `The program is in ${relative(root, dirname(program))}/. To run it: bin/lockholm, or npm start`,
+  );
   await ensureConsoleBuilt();
   console.log(`The console is in ${relative(root, consoleFiles)}/.`);
 });

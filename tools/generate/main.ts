@@ -1,5 +1,15 @@
 /** npm run generate: rewrites all generated files by running each other file of this folder. */
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, utimesSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, matchesGlob } from 'node:path';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
@@ -53,7 +63,9 @@ export const checkGenerated = async () => {
  * a part is generated has the attribute unset. Other scripts draw the pictures in docs/images/.
  */
 function checkAttributes(files: readonly string[], isWritten: (name: string) => boolean): void {
-  const lines = [...readFileSync(inRoot('.gitattributes'), 'utf8').matchAll(/^(\S+) (-?)linguist-generated$/gm)];
+  const lines = [
+    ...readFileSync(inRoot('.gitattributes'), 'utf8').matchAll(/^(\S+) (-?)linguist-generated$/gm),
+  ];
   const rules = lines.map(([, pattern = '', minus]) => ({ pattern, isMarked: minus === '' }));
   const ruleOf = (name: string) => rules.findLast(({ pattern }) => matchesGlob(name, pattern));
   refuse(
@@ -66,7 +78,9 @@ function checkAttributes(files: readonly string[], isWritten: (name: string) => 
   );
   refuse(
     'These patterns in .gitattributes match no file:',
-    rules.map(({ pattern }) => pattern).filter((pattern) => !files.some((name) => matchesGlob(name, pattern))),
+    rules
+      .map(({ pattern }) => pattern)
+      .filter((pattern) => !files.some((name) => matchesGlob(name, pattern))),
   );
 }
 

@@ -16,7 +16,7 @@ const unindented = (block: string): string => block.replace(/^ {3}/gm, '');
 test('the steps for adding an operation match the code of a real operation', () => {
   const section = read('docs/internals/adding-an-operation.md');
   const blocks = [...section.matchAll(/`((?:src|test)\/[^`]+\.ts)`[^`]*\n {3}```ts\n(.*?)^ {3}```$/gms)];
-  assert.equal(blocks.length, 3);
+  assert.equal(blocks.length, 7);
   for (const [, file = '', block = ''] of blocks) assert.ok(read(file).includes(unindented(block)), file);
 });
 

@@ -7,7 +7,7 @@ import { basename, dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { newestSchema } from '../../../src/server/platform/database/sqlite/migrate.ts';
 
-// Subjects: tools/generate/ tools/models/
+// Subjects: tools/generate/ src/base/aws/declare-api.ts src/base/aws/operator-shapes.ts
 
 const root = join(import.meta.dirname, '../../..');
 const SKIPPED = ['.git', '.cache', '.lockholm', 'node_modules', 'dist'];

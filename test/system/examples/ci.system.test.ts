@@ -32,12 +32,20 @@ const run = (program: string, args: readonly string[]) =>
 
 test('start() gives the tests of vitest a server', async () => {
   using copy = mkdtempDisposableSync(join(tmpdir(), 'lockholm-vitest-'));
-  for (const name of ['init.yaml', 'vitest/orders.test.ts', 'vitest/package.json', 'vitest/package-lock.json'])
+  for (const name of [
+    'init.yaml',
+    'vitest/orders.test.ts',
+    'vitest/package.json',
+    'vitest/package-lock.json',
+  ])
     cpSync(join(folder, name), join(copy.path, name));
   const project = join(copy.path, 'vitest');
-  const installed = await npm(['ci', '--prefix', project, '--include=dev', '--ignore-scripts', '--no-audit'], {
-    capture: true,
-  });
+  const installed = await npm(
+    ['ci', '--prefix', project, '--include=dev', '--ignore-scripts', '--no-audit'],
+    {
+      capture: true,
+    },
+  );
   assert.equal(installed.code, 0, installed.output);
   // The clone stands in for the package, which a user installs from its file.
   symlinkSync(root, join(project, 'node_modules', 'lockholm'));

@@ -161,7 +161,7 @@ const attachments: ReadonlyMap<string, ResourceAttachment> = new Map([
 
 /**
  * Builds the AccessDeniedException, in AWS's wording (IAM user guide, "Troubleshoot access denied error
- * messages"; observed responses).
+ * messages"; responses that others have published).
  */
 function accessDeniedError(
   { arn, type }: Caller,

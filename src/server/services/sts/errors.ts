@@ -1,4 +1,4 @@
-/** STS errors, with AWS's wording (STS API reference; observed responses). */
+/** STS errors, with AWS's wording (STS API reference; responses that others have published). */
 import { ServiceError } from '../../../base/errors.ts';
 
 /** The error for an invalid or unsupported parameter. */

@@ -154,7 +154,7 @@ test('two parties derive one secret', async () => {
     const foreign = generateKeyPairSync('ec', { namedCurve: 'secp256k1' }).publicKey;
     for (const bad of [Buffer.of(1), foreign.export({ format: 'der', type: 'spki' })]) {
       const { code, wireMessage } = await kms.error('DeriveSharedSecret', { ...input, PublicKey: bad });
-      // Recorded from AWS without a message.
+      // As in test/vectors/kms-answers.jsonl, the error has no message.
       assert.deepEqual([code, wireMessage], ['ValidationException', undefined]);
     }
   }

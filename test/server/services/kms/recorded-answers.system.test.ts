@@ -1,4 +1,8 @@
-/** Answers that were recorded from the service, in test/vectors/kms-answers.jsonl: ours are the same. */
+/**
+ * Compares our responses with those that other projects report from AWS KMS, in
+ * test/vectors/kms-answers.jsonl. This project has recorded none of them. test/vectors/README.md describes
+ * the sources.
+ */
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -20,9 +24,11 @@ interface Recorded {
   readonly given: string;
   readonly request: Readonly<Record<string, unknown>>;
   readonly error?: string;
-  /** null: the service sends none. Absent: it was not recorded. */
+  /** null: the service sends none. Absent: the source does not give it. */
   readonly message?: string | null;
   readonly members?: unknown;
+  /** Each is `PROJECT: TEST`, or `unknown`. */
+  readonly sources: readonly string[];
 }
 
 /** Answers that are not meant to be the same, and why. */
@@ -61,6 +67,12 @@ test('every applicable recorded response is tested', () => {
       recorded.some((each) => each.id === id),
       id,
     );
+});
+
+test('every record names sources that the README describes', () => {
+  const readme = readFileSync(join(file, '../README.md'), 'utf8');
+  const isDescribed = (source: string) => readme.includes(`\n| \`${source.split(':')[0]}\` |`);
+  for (const { id, sources } of recorded) assert.ok(sources.length > 0 && sources.every(isDescribed), id);
 });
 
 for (const each of possible)

@@ -7,7 +7,7 @@ import { decodeWords, encodeWords } from '../../../../src/server/platform/api/re
 
 const header = (text: string): string => Buffer.from(text).toString('latin1');
 
-/** Metadata, and how S3 gave them back in recorded answers. */
+/** Metadata, and how S3 returns them, as other projects report it. */
 const recorded: readonly (readonly [text: string, answered: string])[] = [
   ['plain ASCII? = _', 'plain ASCII? = _'],
   ['test_—_file%E2%80%94_é_2?.pdf', '=?UTF-8?Q?test=5F=E2=80=94=5Ffile%E2%80%94=5F=C3=A9=5F2=3F.pdf?='],

@@ -207,7 +207,7 @@ test('a client that deletes each page before it asks for the next one sees every
 
 test('a listing from a marker within a common prefix resumes after the prefix', async () => {
   await makeBucket('markers');
-  // Recorded answers of S3.
+  // The expected listings are S3's, as other projects report them.
   for (const key of ['a/1', 'a/2', 'file1', 'file2']) {
     await put(`/markers/folder/${key}`, 'x');
     assert.equal((await s3('POST', `/markers/folder/${key}?uploads`)).status, 200);

@@ -1,7 +1,7 @@
 /**
  * Encodes and decodes "encoded words" (RFC 2047), the form in which S3 returns non-ASCII metadata (S3 user
- * guide, "Working with object metadata"). The choice of encoding and of escaped characters follows recorded
- * S3 responses.
+ * guide, "Working with object metadata"). The choice of encoding and of escaped characters follows S3's
+ * responses, as other projects report them.
  *
  * Strings are header values, with one character per byte. Bytes that are not valid UTF-8 are read as
  * ISO-8859-1.

@@ -1,5 +1,6 @@
 /**
- * IAM errors. Messages use AWS's wording where clients match on it (IAM API reference; observed responses).
+ * IAM errors. Messages use AWS's wording where clients match on it (IAM API reference; responses that others
+ * have published).
  */
 import { ServiceError } from '../../../../base/errors.ts';
 import { PolicyError } from '../../../../policy/document.ts';

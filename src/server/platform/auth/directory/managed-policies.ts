@@ -1,6 +1,6 @@
 /**
  * Read-only copies of the most common AWS managed policies, as AWS publishes them. Their ARNs are accepted
- * wherever a policy ARN is.
+ * wherever a policy ARN is. test/vectors/README.md says what is known of the data's origin.
  */
 import data from './aws-managed-policies.json' with { type: 'json' };
 

@@ -67,8 +67,8 @@ export const importKeyMaterial = onKey('ImportKeyMaterial', {
 });
 
 /**
- * Throws if new material is imported while another material is pending rotation. The message is as recorded
- * from AWS.
+ * Throws if new material is imported while another material is pending rotation. The message is AWS's, as
+ * other projects report it.
  */
 function requireOnePending(key: KeyRecord, id: MaterialId): void {
   const pending = key.materials.find((material) => !isPermanent(material));

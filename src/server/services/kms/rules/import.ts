@@ -55,7 +55,7 @@ export function requireValidTo(
       'A validTo date must not be set if the ExpirationModel is KEY_MATERIAL_DOES_NOT_EXPIRE',
     );
   }
-  // The message is as recorded from AWS.
+  // The message is AWS's, as other projects report it.
   if (validTo === undefined)
     throw validationError('A validTo date must be set if the ExpirationModel is KEY_MATERIAL_EXPIRES');
   if (validTo <= time) throw validationError('ValidTo must be in the future');
@@ -94,7 +94,10 @@ export function expectedMaterial(input: ImportKeyMaterialRequest, key: KeyRecord
 const defaultType = (known: readonly string[]) =>
   known.length === 0 ? 'NEW_KEY_MATERIAL' : 'EXISTING_KEY_MATERIAL';
 
-/** Unwraps the material in the engine, and converts its refusals to the errors recorded from AWS. */
+/**
+ * Unwraps the material in the engine, and converts its refusals to AWS's errors, as other projects report
+ * them.
+ */
 export async function importMaterial(
   key: KeyRecord,
   importKey: ImportKey,

@@ -38,8 +38,8 @@ export function requireOnDemandRotationLeft(key: KeyRecord): void {
 
 /**
  * Returns the change that makes the pending imported material current. For a multi-Region key, it rejects
- * unless the primary key and all replicas have that material. Older material is kept. The error message is as
- * recorded from AWS.
+ * unless the primary key and all replicas have that material. Older material is kept. The error message is
+ * AWS's, as other projects report it.
  */
 export async function rotateToPendingMaterial(stored: StoredKey, kms: Kms, when: When) {
   const key = stored.value;

@@ -1,6 +1,6 @@
 /**
  * Validates the tags of KMS keys: at most 50 per key, only the characters that AWS allows, no reserved
- * prefix, and no duplicate tag keys. The messages are as recorded from AWS.
+ * prefix, and no duplicate tag keys. The messages are AWS's, as other projects report them.
  */
 
 import { isReservedTagKey, tagMerger, tagValidator } from '../../../../base/aws/tags.ts';
