@@ -73,7 +73,7 @@ test('a missing file is reported, and not created', async () => {
 test('.gitattributes must mark the generated files, and no others', async () => {
   clone.write('.gitattributes', 'docs/page.md linguist-generated\n');
   assert.match((await check()) ?? '', /Mark these files .*\n {2}made\/page\.json/);
-  clone.write('.gitattributes', `${ATTRIBUTES}src/*.ts linguist-generated\n`);
+  clone.write('.gitattributes', `${ATTRIBUTES}src/subject.ts linguist-generated\n`);
   assert.match((await check()) ?? '', /does not write them:\n {2}src\/subject\.ts/);
   clone.write('.gitattributes', `${ATTRIBUTES}docs/deleted.md linguist-generated\n`);
   assert.match((await check()) ?? '', /match no file:\n {2}docs\/deleted\.md/);
