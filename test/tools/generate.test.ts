@@ -34,6 +34,7 @@ beforeEach(() => {
   symlinkSync(process.execPath, join(clone.path, 'node_modules', '.bin', 'node'));
   clone.write('tools/generate/page.ts', generator);
   clone.write('src/subject.ts', "export const subject = 'keys';\n");
+  clone.write('node_modules/installed.js', '');
   clone.write('.gitattributes', ATTRIBUTES);
   clone.write('docs/page.md', 'About keys\n');
   clone.write('made/page.json', '{"subject":"keys"}');

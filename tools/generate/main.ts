@@ -8,6 +8,7 @@ import {
   rmSync,
   statSync,
   symlinkSync,
+  unlinkSync,
   utimesSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -47,6 +48,8 @@ export const checkGenerated = async () => {
     for (const name of filesOf(copy)) utimesSync(join(copy, name), 0, 0);
     symlinkSync(inRoot('node_modules'), join(copy, 'node_modules'));
     await generate(copy);
+    // The listing would follow this link.
+    unlinkSync(join(copy, 'node_modules'));
     const files = filesOf(copy);
     refuse(
       'Generated files are out of date: npm run generate, and commit them.',
