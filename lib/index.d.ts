@@ -76,6 +76,7 @@ export interface Lockholm {
  *
  * @returns The server, once it is ready for requests. Call {@link Lockholm.stop} when you are done, because a
  *   running server keeps the calling process alive.
+ * @throws TypeError if `options` has an unknown member.
  * @throws Error if the server cannot be spawned, or exits before it is ready. In the second case, the message
  *   includes the end of the server log.
  *

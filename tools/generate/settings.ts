@@ -1,9 +1,7 @@
 /** Writes docs/reference/configuration.md from the table of settings. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { renamings } from '../../src/server/settings/renamed.ts';
-import type { WrittenRow } from '../../src/server/settings/row.ts';
-import { settingRows, writtenRows } from '../../src/server/settings/table.ts';
+import { type WrittenRow, writtenRows } from '../../src/server/settings/table.ts';
 import { table, toMarkdown } from './parts/help-markdown.ts';
 
 function cellsOf(row: WrittenRow): readonly string[] {
@@ -21,11 +19,6 @@ function cellsOf(row: WrittenRow): readonly string[] {
     `\`${row.env}\``,
   ];
 }
-
-const former = settingRows.filter(({ isFormer }) => isFormer).map(({ key }) => `\`${key}\``);
-const obsolete = settingRows.filter(({ isObsolete }) => isObsolete).map(({ key }) => `\`${key}\``);
-const renamed = renamings.map(({ former, current }) => `\`${former.key}\` as \`${current.key}\``);
-const listed = writtenRows.filter(({ isFormer, isObsolete }) => !isFormer && !isObsolete);
 
 writeFileSync(
   join(import.meta.dirname, '../../docs/reference/configuration.md'),
@@ -51,14 +44,6 @@ The Notes column uses these terms:
 
 ## All settings
 
-${table(['Setting', 'Description', 'Default', 'Notes', 'Environment variable'], listed.map(cellsOf))}
-
-## Deprecated settings
-
-These settings from earlier releases still work.
-
-- \`machines\` replaces ${former.join(', ')}.
-- The server reads ${renamed.join(', ')}.
-- You no longer need ${obsolete.join(', ')}. The server [asks the S3 endpoint for a bucket's Region](../deployment/external-object-storage.md).
+${table(['Setting', 'Description', 'Default', 'Notes', 'Environment variable'], writtenRows.map(cellsOf))}
 `,
 );

@@ -13,6 +13,7 @@ import type { RunningServer, ServerSummary } from '../../server/supervisor/runni
 import { OLD_CLIENTS, SINGLE_PROGRAMS_ONLY } from '../client/old-clients.ts';
 import { findSettingsFile } from '../installation/settings-file.ts';
 import { type Flags, givenFlags } from '../program/program.ts';
+import { suggestHiddenOptions } from '../program/suggestions.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { print, quoteForShell } from '../terminal/output.ts';
 
@@ -24,12 +25,6 @@ export interface ServeFlag {
   readonly takes: string;
   readonly description: string;
   readonly defaultText: string;
-  /**
-   * Set for a setting that a newer setting has replaced. Such flags, and obsolete flags, work but are not in
-   * the help.
-   */
-  readonly isFormer?: true;
-  readonly isObsolete?: true;
 }
 
 /** The functions that main.ts supplies to start a server. Their errors are shown to the user. */
@@ -99,13 +94,10 @@ const COMMON = [
 ];
 
 function hideRareFlags(command: Command, flags: readonly ServeFlag[]): void {
-  const hide = (isHidden: (flag: ServeFlag) => unknown) =>
-    command.options
-      .filter((option) => flags.some((flag) => flag.key === option.name() && isHidden(flag)))
-      .map((option) => option.hideHelp());
-  const isListed = ({ isFormer, isObsolete }: ServeFlag) => !isFormer && !isObsolete;
-  hide((flag) => !isListed(flag));
-  const rare = hide((flag) => isListed(flag) && !COMMON.includes(flag.key));
+  const rare = command.options
+    .filter((option) => flags.some(({ key }) => key === option.name() && !COMMON.includes(key)))
+    .map((option) => option.hideHelp());
+  suggestHiddenOptions(command);
   command.option('--help-all', `also list the other ${rare.length} settings`).on('option:help-all', () => {
     for (const option of rare) option.hideHelp(false);
     command.help();

@@ -8,7 +8,6 @@ import { readFile } from 'node:fs/promises';
 import { type Document, isMap, isSeq, parseDocument } from 'yaml';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import { rewriteFile } from '../../base/files/rewrite-file.ts';
-import { renamingOf } from '../../server/settings/renamed.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
 /** An item of the setting `facts`, without its author and date. */
@@ -85,10 +84,8 @@ export class DeclarationsFile {
     }
   }
 
-  /** Sets a setting other than `facts`, and removes the line with its former name. */
+  /** Sets a setting other than `facts`. */
   set(key: string, value: string): void {
-    const renaming = renamingOf(key);
-    if (renaming !== undefined) this.delete(renaming.former.key);
     this.#document.set(key, value);
   }
 

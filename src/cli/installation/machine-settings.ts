@@ -4,9 +4,8 @@
  */
 
 import { dirname, resolve } from 'node:path';
-import { type MachineEntry, machinesIn } from '../../server/settings/machine-entries.ts';
+import { type HostEntry, hostsIn, type MachineEntry, machinesIn } from '../../server/settings/machine-entries.ts';
 import { loadSettings, type Settings } from '../../server/settings/settings.ts';
-import { settingRows } from '../../server/settings/table.ts';
 import type { DeclarationsFile } from './declarations-file.ts';
 import { asUsageError } from './settings-file.ts';
 
@@ -19,14 +18,16 @@ export function loadSettingsFile(file: string, machines?: readonly MachineEntry[
   return asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(flags.config) }));
 }
 
-/**
- * Writes the machines of `settings` to the file, as the settings `as` (this machine's role) and `machines`.
- * Removes the older settings that those two have replaced.
- */
+/** Writes the machines of `settings` to the file, as the settings `as` (its role) and `machines`. */
 export function setMachines(file: DeclarationsFile, settings: Settings): void {
-  for (const { key, isFormer } of settingRows) if (isFormer) file.delete(key);
   if (settings.as !== 'server') file.set('as', settings.as);
   const entries = machinesIn(settings);
   if (entries.length > 0) file.setList('machines', entries);
   else file.delete('machines');
+}
+
+/** Returns the argument of `lockholm admin set` that changes a server's key host, and keeps its other hosts. */
+export function changeOfKeyHost(settings: Settings, change: Partial<HostEntry>): string {
+  const hosts = hostsIn(settings).map((host) => (host.kind === 'key-host' ? { ...host, ...change } : host));
+  return `machines=${JSON.stringify(hosts)}`;
 }

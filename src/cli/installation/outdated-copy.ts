@@ -4,7 +4,7 @@
  */
 import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { Consequence } from '../../server/settings/outdated.ts';
+import { type Consequence, consequenceOf } from '../../server/settings/outdated.ts';
 import { loadSettings, type Settings, SettingsError } from '../../server/settings/settings.ts';
 import { settingRows } from '../../server/settings/table.ts';
 
@@ -19,13 +19,10 @@ export interface Harm {
 export function findHarm(saved: Settings, present: Settings): Harm | undefined {
   const changes = settingRows
     .filter(({ name }) => !isDeepStrictEqual(saved[name], present[name]))
-    .map(({ name, key, isFormer, ifOutdated }) => ({
-      key: isFormer ? 'machines' : key,
-      consequence: typeof ifOutdated === 'string' ? ifOutdated : ifOutdated.judge(saved[name], present[name]),
+    .map(({ name, writtenAs, ifOutdated }) => ({
+      key: writtenAs,
+      consequence: consequenceOf(ifOutdated, saved[name], present[name]),
     }));
-  // A host's list of servers is part of `machines`, and has no entry in `settingRows`.
-  if (!isDeepStrictEqual(saved.servers.allow, present.servers.allow))
-    changes.push({ key: 'machines', consequence: 'unsafe' });
   for (const consequence of ['fails', 'unsafe'] as const) {
     const keys = new Set(changes.filter((each) => each.consequence === consequence).map(({ key }) => key));
     const outcome = consequence === 'fails' ? 'fail' : 'be less safe';

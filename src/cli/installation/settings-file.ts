@@ -10,6 +10,7 @@ import { dirname, join, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { isWithin } from '../../base/files/disks.ts';
 import { SettingsError } from '../../server/settings/problems.ts';
+import { writtenRows } from '../../server/settings/table.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
 export const DEFAULT_FILE = 'lockholm.yaml';
@@ -88,15 +89,8 @@ function isInFolderOfApiProcess(env: NodeJS.ProcessEnv): boolean {
   const files = [...installedPlaces()];
   for (let folder = here; folder !== dirname(folder); folder = dirname(folder))
     files.push(join(dirname(folder), DEFAULT_FILE));
-  const ofEnvironment = apiProcessFolders(here, {
-    seal: env.LOCKHOLM_SEAL,
-    'key-host': env.LOCKHOLM_KEY_HOST,
-    machines: env.LOCKHOLM_MACHINES,
-    data: env.LOCKHOLM_DATA,
-    backup: env.LOCKHOLM_BACKUP,
-    'on-demand-backups': env.LOCKHOLM_ON_DEMAND_BACKUPS,
-    'lone-snapshots': env.LOCKHOLM_LONE_SNAPSHOTS,
-  });
+  const variables = Object.fromEntries(writtenRows.map((row) => [row.key, env[row.env]]));
+  const ofEnvironment = apiProcessFolders(here, variables);
   const ofFiles = files.map(realPathOf).filter((file) => dirname(file) !== here && isOwnFile(file));
   return [...ofEnvironment, ...ofFiles.flatMap(apiProcessFoldersOfFile)].some((folder) =>
     isWithin(here, folder),
@@ -109,9 +103,10 @@ function isInFolderOfApiProcess(env: NodeJS.ProcessEnv): boolean {
  * because it may name a key host, or this machine's pre-shared key.
  */
 function apiProcessFolders(base: string, settings: Readonly<Record<string, unknown>>): readonly string[] {
-  if (!settings.seal && !settings['key-host'] && !settings.machines) return [];
-  const onDemand = [settings['on-demand-backups'], settings['lone-snapshots']];
-  return [settings.data ?? 'data', settings.backup, ...onDemand].flatMap((path) =>
+  if (!settings.seal && !settings.machines) return [];
+  const withDefault: typeof settings = { ...settings, data: settings.data ?? 'data' };
+  const written = writtenRows.filter(({ paths }) => paths.isWrittenByApiProcess);
+  return written.map(({ key }) => withDefault[key]).flatMap((path) =>
     typeof path === 'string' && path !== '' ? realPathOf(resolve(base, path)) : [],
   );
 }

@@ -8,7 +8,6 @@ import { networkInterfaces } from 'node:os';
 import { parseDocument } from 'yaml';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { type KindName, kindNames } from '../../server/platform/machines/names.ts';
-import { impliedRole } from '../../server/settings/machines.ts';
 
 /** The caveat that ends every message about the protection that a key host provides. */
 export const LIMIT_OF_KEY_HOST =
@@ -17,8 +16,7 @@ export const LIMIT_OF_KEY_HOST =
 /** Returns the kind of host that a configuration file is for, or undefined for a server or a missing file. */
 export function kindOfFile(file: string | undefined): KindName | undefined {
   if (file === undefined || !existsSync(file)) return undefined;
-  const document = parseDocument(readFileSync(file, 'utf8'));
-  const as = document.get('as') ?? impliedRole(document);
+  const as = parseDocument(readFileSync(file, 'utf8')).get('as');
   return kindNames.find((kind) => kind === as);
 }
 

@@ -1,7 +1,6 @@
 /** Collects the answers of `lockholm init` from flags, a file and the terminal. */
 import { homedir } from 'node:os';
 import { messageOf } from '../../base/errors.ts';
-import { renamingOf, renamings } from '../../server/settings/renamed.ts';
 import { readYaml, type SettingInput, settingInput } from '../../server/settings/sources.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
@@ -12,7 +11,6 @@ const all = [...questions, ...unaskedSettings];
 
 /** Maps each answer that depends on another one to a description of what it requires. */
 const NEEDS = {
-  'key-host-key': '--key-host',
   'seal-needs': 'the seal on this machine, and so no key host',
   'provider-law': '--provider with a name',
   administrators: '--sign-in',
@@ -32,10 +30,9 @@ const NEEDS = {
 export function readAnswers(flags: Answers): Answers {
   const cwd = process.cwd();
   const { answers: file } = flags;
-  const formerKeys = renamings.map(({ former }) => former.key);
   // Accept the key `as`, because the configuration file of a key, HSM or volume host is also read as an
   // answers file.
-  const names = { env: [], keys: [...all.map(({ key }) => key), ...formerKeys, 'as'] };
+  const names = { env: [], keys: [...all.map(({ key }) => key), 'as'] };
   const inFile = file === undefined ? undefined : asUsageError(() => readYaml(file, cwd, names));
   const answers: Record<string, string> = {};
   const fromFlag = (key: string) => {
@@ -43,22 +40,11 @@ export function readAnswers(flags: Answers): Answers {
     return flag === undefined ? undefined : settingInput(flag, `--${key}`, cwd);
   };
   for (const question of all) {
-    const input =
-      underAnyName(question.key, fromFlag) ?? underAnyName(question.key, (key) => inFile?.get(key));
+    const input = fromFlag(question.key) ?? inFile?.get(question.key);
     const answer = input && parseAnswer(question, input);
     if (answer) answers[question.key] = answer;
   }
   return answers;
-}
-
-/** Returns the answer that one source gives under a setting's name, or else under its former name. */
-function underAnyName(
-  key: string,
-  find: (key: string) => SettingInput | undefined,
-): SettingInput | undefined {
-  const renaming = renamingOf(key);
-  const old = renaming && find(renaming.former.key);
-  return find(key) ?? (old && { ...old, raw: renaming?.convert(old.raw) });
 }
 
 /**

@@ -59,7 +59,7 @@ export const keyFileOf = ({ kind, settings }: HostPlan): string =>
  * earlier format. Throws Failure.
  */
 export function answersInFile(config: string, kind: MachineKind): Answers {
-  const { machines: _, 'key-host-allow': __, ...others } = readAnswers({ answers: config });
+  const { machines: _, ...others } = readAnswers({ answers: config });
   const settings = writtenSettings({ settings: config });
   const { allow, profile, zones, address } = settings.servers;
   return {

@@ -59,10 +59,9 @@ export function requireSameAnswers({ layout, settings, rules }: MachinePlan): vo
   });
   const before = undated(writtenSettings(layout));
   const now = undated(settings);
-  const changed = settingRows.flatMap(({ name, key, isFormer }) =>
-    isDeepStrictEqual(before[name], now[name]) ? [] : isFormer ? 'machines' : key,
+  const changed = settingRows.flatMap(({ name, writtenAs }) =>
+    isDeepStrictEqual(before[name], now[name]) ? [] : writtenAs,
   );
-  if (!isDeepStrictEqual(before.servers, now.servers)) changed.push('machines');
   const written = existsSync(layout.rules) ? parse(readFileSync(layout.rules, 'utf8')) : undefined;
   if ((written || existsSync(layout.unit)) && !isDeepStrictEqual(written, rules)) changed.push('custodians');
   if (changed.length > 0)

@@ -13,11 +13,9 @@ import { processUser } from '../../base/processes/process-user.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { parsePostgresUrl } from '../../server/platform/database/postgres/address.ts';
-import { machinesRow } from '../../server/settings/machines.ts';
 import { integer, networks, oneOf, path } from '../../server/settings/parsers.ts';
 import { NotAllowed } from '../../server/settings/problems.ts';
-import type { SettingRow, WrittenRow } from '../../server/settings/row.ts';
-import { settingRows } from '../../server/settings/table.ts';
+import { machinesRow, type WrittenRow, writtenRows } from '../../server/settings/table.ts';
 import { defaultInstallPaths, layoutFor } from '../installation/layout.ts';
 import { jurisdictionsIn, listOf } from './declared-answers.ts';
 import { OURSELVES } from './declared-names.ts';
@@ -32,8 +30,6 @@ export interface Question {
   readonly takes: string;
   /** The text of the prompt and of the help. */
   readonly text: string;
-  /** Set for an older setting that the setting `machines` has replaced. The help leaves such settings out. */
-  readonly isFormer?: boolean;
   /**
    * Set if only a server with several operators or with customers needs the answer. The help lists such
    * questions last.
@@ -79,24 +75,17 @@ const laws = { takes: '<laws>', parse: (answer: string) => jurisdictionsIn(answe
 const yesOrNo = { takes: '<yes|no>', parse: oneOf(['yes', 'no']), fallback: () => 'no' };
 const count = (min: number, max: number) => ({
   takes: '<number>',
-  parse: (answer: string) => String(integer(min, max)(answer, '')),
+  parse: (answer: string) => String(integer(min, max)(answer)),
   fallback: () => String(min),
 });
 
 /** Converts the definition of a server setting to a question. */
-function questionFor({
-  key,
-  takes = '',
-  description,
-  parse,
-  isFormer,
-}: WrittenRow & Pick<SettingRow, 'parse'>): Question {
+function questionFor({ key, takes = '', description, parse }: WrittenRow): Question {
   const isPath = takes === '<file>' || takes.startsWith('<folder');
   return {
     key,
     takes,
     text: description,
-    isFormer: isFormer === true,
     parse(answer, folder) {
       parse(answer, folder);
       if (key === 'store' && parsePostgresUrl(answer).password() !== '')
@@ -111,7 +100,7 @@ function questionFor({
  * for tests, `--init` because a server with custodians (multi-party approval) does not apply it, and `--as`
  * because it is a separate option.
  */
-export const passedSettings = [...settingRows, { ...machinesRow, parse: String }].filter(
+export const passedSettings = [...writtenRows.filter((row) => row !== machinesRow), machinesRow].filter(
   ({ key, takes }) => takes && key !== 'init' && key !== 'as',
 );
 
@@ -129,9 +118,8 @@ const none = () => '';
 const places = ({ folder }: Answers) => defaultInstallPaths(layoutFor(folder));
 /** Whether the answers describe a high-availability cluster, that is, name a PostgreSQL database. */
 const hasNodes = ({ store }: Answers) => store !== undefined;
-const listsKeyHost = ({ machines = '' }: Answers): boolean =>
+const hasKeyHost = ({ machines = '' }: Answers): boolean =>
   [parseDocument(machines).toJS()].flat().some((entry) => entry?.kind === 'key-host');
-const hasKeyHost = (answers: Answers) => 'key-host' in answers || listsKeyHost(answers);
 const hasSeal = (answers: Answers) => !hasKeyHost(answers);
 const hasCustodians = ({ custodians }: Answers) => custodians !== undefined;
 const allowsOrders = (answers: Answers) => answers['legal-orders'] === 'yes';
@@ -153,7 +141,7 @@ export const machineQuestions: readonly Question[] = [
     key: 'server',
     takes: '<addresses>',
     text: 'with --as: the IP address of the server, or the addresses of its nodes, separated by commas; for an off-site backup, [USER@]HOST[:PORT] for SSH',
-    parse: (answer: string) => networks(answer, '').join(),
+    parse: (answer: string) => networks(answer).join(),
   },
   {
     key: 'address',
@@ -279,10 +267,6 @@ export const questions: readonly Question[] = [
   }),
   ...setting('tls-key', { applies: (answers) => 'tls-cert' in answers }),
   ...setting('data', { text: 'the data folder', fallback: (answers) => places(answers).data }),
-  ...setting('key-host-key', {
-    text: 'the file with the key host’s pre-shared key, on a different disk from the data',
-    applies: (answers) => 'key-host' in answers,
-  }),
   ...setting('seal', {
     text: 'the seal file, which protects the root key; put it on a different disk from the data',
     applies: hasSeal,

@@ -8,9 +8,9 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { providerName } from '../../base/aws/issuers.ts';
 import { findUntrustedPart } from '../../base/files/trusted-path.ts';
-import { namedFilesByName, type Settings } from '../../server/settings/settings.ts';
+import { kebabCase } from '../../server/settings/row.ts';
+import type { Settings } from '../../server/settings/settings.ts';
 import { settingRows } from '../../server/settings/table.ts';
 import { DEFAULT_FILE } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
@@ -78,24 +78,9 @@ export function requireTrusted(config: string): void {
  * key has no copy, because the key host replaces it whenever a machine is lost.
  */
 export function recoveryFiles(settings: Settings): readonly NamedFile[] {
-  const paths: Partial<Record<keyof Settings, string | null>> = {
-    ...namedFilesByName(settings),
-    hsmHostKey: settings.hsmHost && settings.hsmHostKey,
-    volumeHostKey: settings.volumeHost && settings.volumeHostKey,
-  };
-  return [
-    ...settingRows.flatMap(({ name, key }) => {
-      const path = paths[name];
-      return path ? { copy: key, path, setting: name } : [];
-    }),
-    ...settings.hsmHosts.map(({ address: { host, port }, key }) => ({
-      copy: `hsm-host-key-${host.replace(/[^\w.-]/g, '_')}-${port}`,
-      path: key,
-    })),
-    // An account has one file for each issuer, so these names are distinct.
-    ...settings.webIdentityKeys.map(({ issuer, accounts: [first], file }) => ({
-      copy: `web-identity-keys-${encodeURIComponent(providerName(issuer))}-${first}`,
-      path: file,
-    })),
-  ];
+  return settingRows.flatMap(({ name, paths }) =>
+    paths
+      .recoveryFiles(settings[name], settings)
+      .map(({ path, copy }) => (copy === undefined ? { copy: kebabCase(name), path, setting: name } : { copy, path })),
+  );
 }

@@ -12,6 +12,7 @@ import { findHsmHome } from '../../keys/hsm-host/home.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { type MachineKind, machineKinds } from '../../server/platform/machines/kinds.ts';
 import type { Settings } from '../../server/settings/settings.ts';
+import { settingRows } from '../../server/settings/table.ts';
 import { CHECKS, LAUNCHER } from '../installation/layout.ts';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
@@ -72,13 +73,11 @@ function sealFolders(settings: Settings): readonly string[] {
 
 /** Returns the folders that belong to the service. */
 export const writtenFolders = (settings: Settings): readonly string[] =>
-  [
-    settings.data,
-    settings.hsmFiles,
-    ...sealFolders(settings),
-    settings.backup,
-    settings.onDemandBackups,
-  ].flatMap((path) => (path === null || isBucketUrl(path) ? [] : path));
+  settingRows.flatMap(({ name, paths }) => {
+    if (name === 'seal') return sealFolders(settings);
+    const path = settings[name];
+    return paths.isWritten && typeof path === 'string' && !isBucketUrl(path) ? path : [];
+  });
 
 /**
  * Makes the service's user the owner of the existing files. Root may have restored them, and files on a

@@ -73,8 +73,8 @@ async function requireKeyHostOpens(backend: KeyBackend, point: SealedRecoveryPoi
   throw new KeyHostError(
     'refused',
     `${Path}, of generation ${Generation}, cannot decrypt the recovery point of ${new Date(point.time).toISOString()}. Start a second ` +
-      `key host with generation ${point.generation} of the seal of its server, and name that with --key-host and ` +
-      '--key-host-key. Nothing was restored.',
+      `key host with generation ${point.generation} of the seal of its server, and name that with ` +
+      "--machines '[{kind: key-host, address: HOST:PORT, key: FILE}]'. Nothing was restored.",
   );
 }
 

@@ -1,7 +1,7 @@
-/** Parsers for the settings that describe an external S3 bucket: its `s3://` URL, endpoint and Region. */
+/** Parsers for the settings that describe an external S3 bucket: its `s3://` URL and its endpoint. */
 import { messageOf } from '../../base/errors.ts';
-import { isBucketUrl, isStoreRegion, parseBucketUrl, parseEndpoint } from '../platform/bucket/settings.ts';
-import { optionalPath, type Parser } from './parsers.ts';
+import { isBucketUrl, parseBucketUrl, parseEndpoint } from '../platform/bucket/settings.ts';
+import { optionalPath, type Parser, type PathParser } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 
 /** Runs a parser, and converts its error to NotAllowed, the error for an invalid setting. */
@@ -13,20 +13,19 @@ function allowed<T>(parse: () => T): T {
   }
 }
 
+/** Parses an `s3://` URL, and returns its canonical form. */
+export const bucketUrl: Parser<string> = (raw) => {
+  if (!isBucketUrl(String(raw))) throw new NotAllowed('s3://BUCKET/PREFIX');
+  return allowed(() => parseBucketUrl(String(raw)).url);
+};
+
 /**
  * Parses a folder or an `s3://` URL. Returns an absolute path, the canonical URL, or null for an empty
  * string.
  */
-export const optionalFolderOrBucket: Parser<string | null> = (raw, folder) =>
-  isBucketUrl(String(raw)) ? allowed(() => parseBucketUrl(String(raw)).url) : optionalPath(raw, folder);
+export const optionalFolderOrBucket: PathParser<string | null> = (raw, folder) =>
+  isBucketUrl(String(raw)) ? bucketUrl(raw) : optionalPath(raw, folder);
 
 /** Returns the origin of an S3 endpoint, or null for an empty string. */
 export const optionalEndpoint: Parser<string | null> = (raw) =>
   raw === '' ? null : allowed(() => parseEndpoint(String(raw)));
-
-/** Parses a Region name. Returns null for an empty string. */
-export const storeRegion: Parser<string | null> = (raw) => {
-  if (raw === '') return null;
-  if (!isStoreRegion(raw)) throw new NotAllowed('a name such as us-east-1');
-  return raw;
-};

@@ -1,55 +1,9 @@
-/**
- * Defines the settings of the web console, one `row` each. In a row, `ifOutdated` rates the effect of
- * restoring the server with an old value, and `isShared` is set if all nodes must use the same value.
- */
-
+/** Checks and combines the settings of the web console, which rows/console.ts declares. */
 import { isIP } from 'node:net';
 import { isLoopback } from '../../base/net/loopback.ts';
-import { listenAddress, type Parser } from './parsers.ts';
-import { NotAllowed } from './problems.ts';
-import { row, type SettingRow } from './row.ts';
-import type { Settings } from './values.ts';
+import type { Settings } from './table.ts';
 
 export const CONSOLE_ADDRESS = { host: '127.0.0.1', port: 4567 } as const;
-
-/**
- * Parses the console's URL. Browsers offer the cryptography that signs requests only on HTTPS and on
- * loopback.
- */
-const secureOrigin: Parser<string | null> = (raw) => {
-  if (raw === '') return null;
-  const url = URL.parse(String(raw));
-  const isLocal = url?.protocol === 'http:' && isLoopback(url.hostname.replace(/^\[|\]$/g, ''));
-  if (url !== null && url.href === `${url.origin}/` && (url.protocol === 'https:' || isLocal))
-    return url.origin;
-  throw new NotAllowed(
-    'an address without a path, such as https://console.example.com or http://localhost:4567',
-  );
-};
-
-export const consoleRows: readonly SettingRow[] = [
-  row('consoleListen', {
-    takes: '<host:port|off>',
-    description: 'the listen address of the web console; any address other than loopback requires TLS',
-    default: '',
-    defaultText: '127.0.0.1:4567; off if --listen has port 0',
-    parse: (raw, folder) => (raw === '' ? null : raw === 'off' ? raw : listenAddress(raw, folder)),
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'unsafe',
-  }),
-  row('consoleUrl', {
-    takes: '<url>',
-    description: 'the URL at which browsers reach the console, used in sign-in links',
-    default: '',
-    defaultText: 'derived from --console-listen',
-    parse: secureOrigin,
-    // The page at this address receives the sign-in links of all tenants.
-    needsApproval: true,
-    isShared: false,
-    ifOutdated: 'unsafe',
-  }),
-];
 
 /**
  * Returns the host of the API's listener or the console's, preferring a host that is not loopback. Both

@@ -1,84 +1,18 @@
 /**
- * The settings for OIDC issuers, including `web-identity-keys` (docs/identity/workload-identity.md). That
- * setting names files with the issuers' signing keys, and their content becomes part of the setting's value.
- * So all nodes use the same keys, and multi-party approval covers the keys and not just a path.
- *
- * Each `row` defines one setting. Its `ifOutdated` rates the risk of restoring the server with an old value.
+ * Checks and reads the files of `web-identity-keys` (docs/identity/workload-identity.md), which have the
+ * signing keys of OIDC issuers. Their content becomes part of the setting's value. So all nodes use the same
+ * keys, and multi-party approval covers the keys and not just a path.
  */
-
 import { createPublicKey, type webcrypto } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { type IssuerFile, providerName } from '../../base/aws/issuers.ts';
+import { providerName } from '../../base/aws/issuers.ts';
 import { messageOf } from '../../base/errors.ts';
-import { hasMore, unsafeIf } from './outdated.ts';
-import { accountId, issuers, type Parser, path, records } from './parsers.ts';
-import { NotAllowed, SettingsError } from './problems.ts';
-import { row, type SettingRow } from './row.ts';
-import type { Settings } from './values.ts';
+import { SettingsError } from './problems.ts';
+import type { Settings } from './table.ts';
 
 /** The maximum size of a key file, whose content is stored in the database. One key has about 500 bytes. */
 const MAX_BYTES = 32 * 1024;
 const MIN_RSA_BITS = 2048;
-
-const issuer: Parser<string> = (raw, folder) => {
-  const [found] = typeof raw === 'string' ? issuers([raw], folder) : [];
-  if (found === undefined) throw new NotAllowed('a URL, such as https://kubernetes.default.svc');
-  return found;
-};
-
-const accounts: Parser<readonly string[]> = (raw, folder) => {
-  if (Array.isArray(raw) && raw.length > 0) return raw.map((each) => accountId(each, folder));
-  throw new NotAllowed('a list of accounts, such as ["000000000000"]');
-};
-
-const party: Parser<string> = (raw) => {
-  if (typeof raw === 'string' && /^\P{C}{1,500}$/u.test(raw)) return raw;
-  throw new NotAllowed('a name from the declared facts');
-};
-
-/**
- * Parses `web-identity-keys` without reading the files, because a restore loads the settings before it has
- * put the files back.
- */
-const issuerFiles: Parser<readonly IssuerFile[]> = records(
-  {
-    noun: 'an item',
-    keys: ['issuer', 'file', 'accounts', 'supplied-by'],
-    allowed: 'a YAML list of items, each with issuer, file and accounts',
-  },
-  (member, given) => ({
-    issuer: member('issuer', issuer),
-    file: member('file', path),
-    accounts: member('accounts', accounts),
-    ...('supplied-by' in given && { suppliedBy: member('supplied-by', party) }),
-  }),
-);
-
-export const issuerRows: readonly SettingRow[] = [
-  row('webIdentityIssuers', {
-    takes: '<urls>',
-    description: 'the OIDC issuers whose tokens can be exchanged for role credentials, separated by commas',
-    default: '',
-    defaultText: 'none',
-    parse: issuers,
-    reloads: true,
-    needsApproval: true,
-    isShared: true,
-    ifOutdated: unsafeIf(hasMore),
-  }),
-  row('webIdentityKeys', {
-    takes: '<yaml>',
-    description:
-      'additional OIDC issuers, each with a file of signing keys and a list of accounts; see docs/identity/workload-identity.md',
-    default: '[]',
-    defaultText: 'none',
-    parse: issuerFiles,
-    reloads: true,
-    needsApproval: true,
-    isShared: true,
-    ifOutdated: 'unsafe',
-  }),
-];
 
 /**
  * Refuses a second source of keys for one issuer in one account. A trust policy could not distinguish the

@@ -5,7 +5,8 @@
 
 import { addressText } from '../../keys/hsm/client/address.ts';
 import type { KindName } from '../platform/machines/names.ts';
-import type { HsmHostSetting, Settings } from './values.ts';
+import type { HsmHostSetting } from './rows/machines.ts';
+import type { Settings } from './table.ts';
 
 /** A server's entry for one of its hosts. */
 export interface HostEntry {
@@ -49,10 +50,7 @@ const hostEntry = (
   ...(peerAddress && { 'peer-address': addressText(peerAddress) }),
 });
 
-/**
- * Returns the hosts that a server's settings name, whether in `machines` or in the older settings that it
- * replaces.
- */
+/** Returns the hosts that a server's settings name. */
 export function hostsIn(settings: Settings): readonly HostEntry[] {
   const { keyHost, keyHostKey, volumeHost, volumeHostKey, hsmHost, hsmHostKey, hsmHosts } = settings;
   const optional = (kind: KindName, address: Settings['keyHost'], key: string) =>

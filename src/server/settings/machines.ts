@@ -1,33 +1,16 @@
 /**
- * The settings `as` and `machines`, which specify what this machine is and which other machines it works
- * with: docs/deployment/hosts.md.
- *
- * The list `machines` appears in the configuration, but is not a member of `Settings`. It is expanded into
- * members such as `volumeHost`, which earlier releases had as separate settings. Multi-party approval applies
- * to those members, so code that read the list itself would bypass the approval.
+ * Parses the setting `machines`, which lists the other machines that this one works with
+ * (docs/deployment/hosts.md), into the members of `Settings` that rows/machines.ts declares.
  */
-
-import { type KindName, kindNames } from '../platform/machines/names.ts';
-import { parseHsmHost, zones } from './hsm-hosts.ts';
-import {
-  flag,
-  listenAddress,
-  type MemberParser,
-  networks,
-  oneOf,
-  type Parser,
-  path,
-  records,
-  text,
-} from './parsers.ts';
+import { parseRegion } from '../../base/ids.ts';
+import type { KindName } from '../platform/machines/names.ts';
+import { accountId, flag, listenAddress, type MemberParser, networks, type Parser, type PathParser, path, records, text } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
-import { row, type WrittenRow } from './row.ts';
-import type { ServersSetting, Settings } from './values.ts';
+import { type HsmHostSetting, roles } from './rows/machines.ts';
+import type { Settings } from './table.ts';
 
 /** The members of `Settings` that `machines` sets. */
-export type Expanded = Partial<Settings>;
-
-export const NO_SERVERS: ServersSetting = { allow: null, profile: null, zones: null, address: null };
+type Expanded = Partial<Settings>;
 
 /** The keys that one kind of entry may have, and the function that parses it. */
 interface EntryForm {
@@ -75,6 +58,23 @@ const forms: Readonly<Record<KindName, KindForms>> = {
   },
 };
 
+/** Parses a YAML list of availability zones. */
+const zones: Parser<readonly string[]> = (raw) => {
+  const isZone = (zone: unknown): boolean =>
+    typeof zone === 'string' && /[0-9][a-z]$/.test(zone) && parseRegion(zone.slice(0, -1)) !== undefined;
+  if (Array.isArray(raw) && raw.every(isZone)) return raw;
+  throw new NotAllowed('a list of availability zones, such as [us-east-1a]');
+};
+
+/** Parses the members of an HSM host's entry in a list. */
+const parseHsmHost = (member: MemberParser, given: object): HsmHostSetting => ({
+  address: member('address', listenAddress),
+  key: member('key', path),
+  ...('zones' in given && { zones: member('zones', zones) }),
+  ...('account' in given && { account: member('account', accountId) }),
+  ...('peer-address' in given && { peerAddress: member('peer-address', listenAddress) }),
+});
+
 /** Parses the entry of an HSM host. An `exclusive` host replaces the server's own HSMs. */
 function expandHsmHost(member: MemberParser, given: object): Expanded {
   const host = parseHsmHost(member, given);
@@ -85,7 +85,7 @@ function expandHsmHost(member: MemberParser, given: object): Expanded {
 }
 
 function expandServer(as: KindName, member: MemberParser, given: object): Expanded {
-  const optional = <T>(key: string, parser: Parser<T>) => (key in given ? member(key, parser) : null);
+  const optional = <T>(key: string, parser: PathParser<T>) => (key in given ? member(key, parser) : null);
   const name: Parser<string> = (raw) => text(raw, 'a name');
   const allow = optional('allow', networks);
   const key = optional('key', path);
@@ -112,7 +112,6 @@ function formOf(as: Settings['as'], kind: Settings['as']): EntryForm {
   return form;
 }
 
-const roles = oneOf(['server', ...kindNames]);
 const entryKeys = Object.values(forms).flatMap(({ onServer, serverKeys }) => [
   ...(onServer?.keys ?? []),
   ...serverKeys,
@@ -120,7 +119,7 @@ const entryKeys = Object.values(forms).flatMap(({ onServer, serverKeys }) => [
 
 /** Returns the parser of `machines` for a machine that runs as `as`. */
 export const expandMachines =
-  (as: Settings['as']): Parser<Expanded> =>
+  (as: Settings['as']): PathParser<Expanded> =>
   (raw, folder) => {
     const allowed = 'a YAML list of machines, each with its kind';
     const entries = records({ noun: 'a machine', keys: ['kind', ...entryKeys], allowed }, (member, given) => {
@@ -137,30 +136,3 @@ export const expandMachines =
     return Object.assign({}, ...entries, hsmHosts.length > 0 && { hsmHosts });
   };
 
-/** Returns the value of `as` for a file that lacks it, such as that of a key host of version 0.4.0. */
-export const impliedRole = (file: { has(key: string): boolean }): Settings['as'] =>
-  file.has('key-host-allow') && !file.has('key-host') ? 'key-host' : 'server';
-
-export const asRow = row('as', {
-  takes: '<kind>',
-  description: `what this machine runs: server, ${kindNames.join(', ')}`,
-  default: 'server',
-  parse: roles,
-  needsApproval: false,
-  isShared: false,
-  ifOutdated: 'fails',
-});
-
-export const machinesRow: WrittenRow = {
-  name: 'machines',
-  key: 'machines',
-  env: 'LOCKHOLM_MACHINES',
-  takes: '<yaml>',
-  description:
-    'the enrolled key, HSM and volume hosts, as written by `lockholm machine add`; changing the volume host needs approval; see docs/deployment/hosts.md',
-  default: '[]',
-  defaultText: 'none',
-  reloads: false,
-  needsApproval: false,
-  isShared: false,
-};

@@ -14,18 +14,16 @@
 export type Consequence = 'fails' | 'unsafe' | 'harmless';
 
 /**
- * A fixed consequence, or a function of the saved value and the current value. The function is called only if
- * they differ.
+ * A fixed consequence, or a test of the saved value and the current value, which is called only if they
+ * differ. If the test holds, a restore is unsafe, and otherwise the difference is harmless.
  */
-export type IfOutdated<T> = Consequence | { judge(saved: T, present: T): Consequence };
+export type IfOutdated<T> = Consequence | { unsafeIf(saved: T, present: T): boolean };
 
-/**
- * Declares that a restore is less safe if `isWeaker` holds for the saved value, and that the difference is
- * otherwise harmless.
- */
-export const unsafeIf = <T>(isWeaker: (saved: T, present: T) => boolean): IfOutdated<T> => ({
-  judge: (saved, present) => (isWeaker(saved, present) ? 'unsafe' : 'harmless'),
-});
+/** Returns the consequence of restoring with `saved`, which differs from `present`. */
+export function consequenceOf<T>(ifOutdated: IfOutdated<T>, saved: T, present: T): Consequence {
+  if (typeof ifOutdated === 'string') return ifOutdated;
+  return ifOutdated.unsafeIf(saved, present) ? 'unsafe' : 'harmless';
+}
 
 /** Whether the saved number of days expires something sooner than the current number. 0 means never. */
 export const isSooner = (saved: number, present: number): boolean =>

@@ -13,8 +13,14 @@ import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { type Device, readDevices } from '../../keys/hsm-host/devices.ts';
 import { NotAllowed } from './problems.ts';
 
-/** Parses the raw value of a setting. `folder` is the base of a relative path. */
-export type Parser<T> = (raw: unknown, folder: string) => T;
+/** Parses the raw value of a setting that names no path. */
+export type Parser<T> = (raw: unknown) => T;
+
+/**
+ * Parses a raw value that names paths. `folder` is the base of a relative path. A `PathParser` is not a
+ * `Parser`, so only a declaration with the facts about its paths (path-facts.ts) can use one.
+ */
+export type PathParser<T> = (raw: unknown, folder: string) => T;
 
 export interface ListenAddress {
   readonly host: string;
@@ -39,17 +45,23 @@ export function text(raw: unknown, allowed: string): string {
   return raw;
 }
 
+/** Returns a parser like `parse`, but one that returns null for an empty string. */
+export const optional =
+  <T>(parse: Parser<T>): Parser<T | null> =>
+  (raw) =>
+    raw === '' ? null : parse(raw);
+
 /** Parses a non-empty path and makes it absolute. */
-export const path: Parser<string> = (raw, folder) => resolve(folder, text(raw, 'a path'));
+export const path: PathParser<string> = (raw, folder) => resolve(folder, text(raw, 'a path'));
 
 /** Like `path`, but returns null for an empty string. */
-export const optionalPath: Parser<string | null> = (raw, folder) => (raw === '' ? null : path(raw, folder));
+export const optionalPath: PathParser<string | null> = (raw, folder) => (raw === '' ? null : path(raw, folder));
 
 /**
  * Reads the file that lists the hardware HSMs. The file's content becomes the setting's value. An empty
  * string means no hardware HSMs.
  */
-export const devices: Parser<readonly Device[]> = (raw, folder) => {
+export const devices: PathParser<readonly Device[]> = (raw, folder) => {
   const file = optionalPath(raw, folder);
   try {
     return file === null ? [] : readDevices(file);
@@ -139,7 +151,7 @@ export function list(raw: unknown, allowed: string): readonly string[] {
 }
 
 /** Parses one member of a record. */
-export type MemberParser = <M>(key: string, parser: Parser<M>) => M;
+export type MemberParser = <M>(key: string, parser: PathParser<M>) => M;
 
 /**
  * Returns a parser for a list of records. In a flag or a variable, the list is YAML text. `noun` names one
@@ -149,7 +161,7 @@ export const records =
   <T>(
     { noun, keys, allowed }: { noun: string; keys: readonly string[]; allowed: string },
     build: (member: MemberParser, given: object) => T,
-  ): Parser<readonly T[]> =>
+  ): PathParser<readonly T[]> =>
   (raw, folder) =>
     yamlList(raw, allowed).map((item, index) => {
       if (typeof item !== 'object' || item === null) throw new NotAllowed(allowed, [index]);

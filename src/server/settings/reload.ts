@@ -22,6 +22,6 @@ export function reloadSettings(running: Settings, read: Settings): Reload {
   return {
     settings: { ...running, ...Object.fromEntries(live.map(({ name }) => [name, read[name]])) },
     changed: live.map(({ key }) => key),
-    needRestart: differing.filter((row) => !row.reloads).map(({ key }) => key),
+    needRestart: [...new Set(differing.filter((row) => !row.reloads).map(({ writtenAs }) => writtenAs))],
   };
 }

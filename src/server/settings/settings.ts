@@ -1,5 +1,5 @@
 /**
- * Loads the server's settings, which table.ts defines. A flag overrides an environment variable, which
+ * Loads the server's settings, which table.ts declares. A flag overrides an environment variable, which
  * overrides the configuration file, which overrides the default. The result is one frozen value of plain
  * data, because the API process gets it as JSON.
  */
@@ -10,12 +10,11 @@ import { consoleProblems, widestHost } from './console.ts';
 import { hsmHostProblems } from './hsm-hosts.ts';
 import { issuerFileProblems } from './issuer-files.ts';
 import { keyHostProblems } from './key-host.ts';
-import { asRow, expandMachines, impliedRole, machinesRow, NO_SERVERS } from './machines.ts';
+import { expandMachines } from './machines.ts';
 import { objectProblems } from './objects.ts';
-import type { Parser } from './parsers.ts';
+import type { PathParser } from './parsers.ts';
 import { NotAllowed, SettingsError } from './problems.ts';
-import { renamingOf } from './renamed.ts';
-import type { SettingRow } from './row.ts';
+import { NO_SERVERS } from './rows/machines.ts';
 import { signInProblems } from './sign-in.ts';
 import {
   byDefault,
@@ -27,16 +26,14 @@ import {
   type SettingSources,
 } from './sources.ts';
 import { nodesProblems, storeProblems } from './store.ts';
-import { settingRows, writtenRows } from './table.ts';
-import type { Settings } from './values.ts';
+import { machinesRow, type Settings, settingRows, writtenRows } from './table.ts';
 import { volumeProblems } from './volumes.ts';
 import { xksProblems } from './xks.ts';
 
 export type { ListenAddress } from './parsers.ts';
 export { SettingsError } from './problems.ts';
-export type { WrittenRow } from './row.ts';
 export type { SettingSources } from './sources.ts';
-export type { Settings } from './values.ts';
+export type { Settings, WrittenRow } from './table.ts';
 
 /**
  * Merges flags, environment, file and defaults into frozen settings. Throws SettingsError listing the
@@ -78,41 +75,23 @@ function readValues(sources: SettingSources, problems: string[]): Record<string,
   const inFile =
     file === undefined ? new Map<string, SettingInput>() : readYaml(file, cwd, names, sources.configFolder);
 
-  const as = (parseFirst(asRow, givenInputs(asRow, sources, inFile), problems) ??
-    impliedRole(inFile)) as Settings['as'];
-  const lists = givenInputs(machinesRow, sources, inFile);
-  const listed = parseFirst({ parse: expandMachines(as) }, lists, problems) ?? {};
-  const listSource = lists.findIndex(Boolean);
-
-  const values: Record<string, unknown> = { servers: NO_SERVERS, ...listed, as };
-  for (const setting of settingRows.filter((each) => each !== asRow)) {
-    // `machines` has replaced some older settings. If one source has that list, ignore those older settings
-    // in the sources with lower precedence.
-    const end = setting.isFormer && listSource !== -1 ? listSource + 1 : undefined;
-    const inputs = inputsUnderAnyName(setting, sources, inFile).slice(0, end);
-    const isListed = setting.name in listed;
-    const beside = isListed ? inputs[listSource] : undefined;
-    if (beside) problems.push(`${beside.place([])}: machines sets this too. Remove one of the two`);
-    if (inputs.some(Boolean)) values[setting.name] = parseFirst(setting, inputs, problems);
-    else if (!isListed)
-      values[setting.name] = parseFirst(setting, [byDefault(setting, values, cwd)], problems);
+  const values: Record<string, unknown> = {};
+  // If the data folder is invalid, use `cwd` in its place, so that the error is not repeated for each default
+  // that depends on it.
+  const data = () => String(values.data ?? cwd);
+  for (const row of settingRows) {
+    if (row.isPart) values[row.name] = row.initial(data());
+    else {
+      const inputs = givenInputs(row, sources, inFile);
+      values[row.name] = parseFirst(row, inputs.some(Boolean) ? inputs : [byDefault(row, data(), cwd)], problems);
+    }
   }
-  if (as === 'key-host') values.servers = { ...(listed.servers ?? NO_SERVERS), allow: values.keyHostAllow };
+  const as = (values.as ?? 'server') as Settings['as'];
+  const lists = givenInputs(machinesRow, sources, inFile);
+  const listed = parseFirst({ parse: expandMachines(as) }, lists, problems);
+  Object.assign(values, listed);
+  if (as === 'key-host') values.servers = { ...(listed?.servers ?? NO_SERVERS), allow: values.keyHostAllow };
   return values;
-}
-
-/** Like `givenInputs`, but a source that lacks the setting may give it under its former name. */
-function inputsUnderAnyName(
-  setting: SettingRow,
-  sources: SettingSources,
-  inFile: ReadonlyMap<string, SettingInput>,
-): readonly (SettingInput | undefined)[] {
-  const inputs = givenInputs(setting, sources, inFile);
-  const renaming = renamingOf(setting.key);
-  if (renaming === undefined) return inputs;
-  return givenInputs(renaming.former, sources, inFile).map(
-    (old, at) => inputs[at] ?? (old && { ...old, raw: renaming.convert(old.raw) }),
-  );
 }
 
 /**
@@ -120,7 +99,7 @@ function inputsUnderAnyName(
  * be valid too, because they apply once the overriding value is removed.
  */
 function parseFirst<T>(
-  { parse, isSecret }: { readonly parse: Parser<T>; readonly isSecret?: true },
+  { parse, isSecret }: { readonly parse: PathParser<T>; readonly isSecret?: true },
   inputs: readonly (SettingInput | undefined)[],
   problems: string[],
 ): T | undefined {
@@ -150,28 +129,13 @@ function refuseOpenDev(settings: Settings): void {
 }
 
 /**
- * Returns the paths of the operator's files with certificates, keys and passwords, keyed by the setting's
- * name.
+ * Returns the paths of the operator's files with certificates, keys and passwords. The pre-shared keys of
+ * hosts are left out, because they do not exist until the hosts are enrolled.
  */
-export const namedFilesByName = (settings: Settings) => ({
-  tlsCert: settings.tlsCert,
-  tlsKey: settings.tlsKey,
-  xksTlsCert: settings.xksTlsCert,
-  xksTlsKey: settings.xksTlsKey,
-  xksClientCa: settings.xksClientCa,
-  storePasswordFile: settings.storePasswordFile,
-  objectsCa: settings.objectsCa,
-  objectsCredentials: settings.objectsCredentials,
-  backupCa: settings.backupCa,
-  backupCredentials: settings.backupCredentials,
-  attestationRoots: settings.attestationRoots,
-});
-
-/** Returns the paths of `namedFilesByName` that are set, and the files with the keys of issuers. */
-export const namedFiles = (settings: Settings): readonly string[] => [
-  ...Object.values(namedFilesByName(settings)).filter((path) => path !== null),
-  ...settings.webIdentityKeys.map(({ file }) => file),
-];
+export const namedFiles = (settings: Settings): readonly string[] =>
+  settingRows.flatMap(({ name, isPart, paths }) =>
+    isPart ? [] : paths.recoveryFiles(settings[name], settings).map(({ path }) => path),
+  );
 
 /** Deep-freezes the settings in place and returns them. */
 export function freezeSettings(settings: Settings): Settings {

@@ -4,7 +4,7 @@ import type { JsonObject } from '../../base/text/json.ts';
 import { defineTable } from '../platform/database/table.ts';
 
 /**
- * The row `SHARED_SETTINGS_ROW` has the values that all nodes use, each under its setting's `storedKey`.
+ * The row `SHARED_SETTINGS_ROW` has the values that all nodes use, each under its setting's name.
  * Backups omit the table, so a restored database takes the values from the first node that starts.
  */
 export const sharedSettingsTable = defineTable<JsonObject>({

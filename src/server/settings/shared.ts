@@ -72,7 +72,7 @@ export class SharedSettings {
     const differs = (values: JsonObject, key: string) =>
       key in all && !isDeepStrictEqual(values[key], all[key]);
     return shared
-      .filter(({ storedKey: key, reloads }) => differs(own, key) || (!reloads && differs(this.#atStart, key)))
+      .filter(({ key, reloads }) => differs(own, key) || (!reloads && differs(this.#atStart, key)))
       .map(({ key }) => key);
   }
 
@@ -88,9 +88,9 @@ export class SharedSettings {
       const [stored] = await this.#rows.getTogether([[table, ROW]]);
       if (stored === undefined) return;
       this.#stored = stored;
-      const known = shared.filter(({ storedKey: key }) => key !== ROOTS && key in stored.value);
+      const known = shared.filter(({ key }) => key !== ROOTS && key in stored.value);
       this.#live.share(
-        Object.fromEntries(known.map(({ storedKey: key, name }) => [name, stored.value[key]])),
+        Object.fromEntries(known.map(({ key, name }) => [name, stored.value[key]])),
       );
     });
   }
@@ -107,7 +107,7 @@ export class SharedSettings {
   #own(): JsonObject {
     // A node without `store-size` must not clear the value that other nodes have set.
     const own = { ...this.#live.own, storeSize: this.#live.own.storeSize || undefined };
-    const values = shared.map(({ storedKey: key, name }) => [
+    const values = shared.map(({ key, name }) => [
       key,
       key === ROOTS ? this.#ownRoots : own[name],
     ]);

@@ -5,7 +5,7 @@ import { type Document, isMap, isNode, isScalar, LineCounter, type ParsedNode, p
 import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { hsmVariables } from './hsm-variables.ts';
 import { SettingsError } from './problems.ts';
-import type { SettingRow, WrittenRow } from './row.ts';
+import type { WrittenRow } from './table.ts';
 
 export interface SettingInput {
   readonly raw: unknown;
@@ -28,6 +28,17 @@ export const CONFIG_VARIABLE = 'LOCKHOLM_CONFIG';
 /** Variables that are not settings. */
 const others = [CONFIG_VARIABLE, 'LOCKHOLM_DEBUG', 'LOCKHOLM_CONFINEMENT', ...hsmVariables];
 
+/**
+ * Whether Kubernetes or Docker has set the variable, to describe a service or a linked container whose name
+ * begins with `lockholm`. See "Environment variables" in the Kubernetes guide to Services, and Docker's
+ * "Legacy container links". The values tell these variables from mistakes such as `LOCKHOLM_PORT=4566`.
+ */
+function isInjected(name: string, value = ''): boolean {
+  if (/_SERVICE_(?:HOST$|PORT$|PORT_)|_PORT_[0-9]{1,5}_(?:TCP|UDP|SCTP)(?:$|_)|_ENV_/.test(name)) return true;
+  if (name.endsWith('_PORT')) return /^(?:tcp|udp|sctp):\/\//.test(value);
+  return name.endsWith('_NAME') && /^\/[\w.-]+\/[\w.-]+$/.test(value);
+}
+
 /** Wraps the value of a flag, variable or default. `place` names its source in error messages. */
 export function settingInput(raw: string, place: string, folder: string): SettingInput {
   return {
@@ -41,7 +52,7 @@ export function settingInput(raw: string, place: string, folder: string): Settin
 export function refuseUnknownVariables(env: Readonly<NodeJS.ProcessEnv>, names: Names): void {
   const known = [...names.env, ...others];
   const problems = Object.keys(env)
-    .filter((name) => name.startsWith('LOCKHOLM_') && !known.includes(name))
+    .filter((name) => name.startsWith('LOCKHOLM_') && !known.includes(name) && !isInjected(name, env[name]))
     .map((name) => `environment: ${name} is not a setting of Lockholm${didYouMean(name, known)}`);
   if (problems.length > 0) throw new SettingsError(problems);
 }
@@ -129,14 +140,8 @@ export function givenInputs(
   return [wrap(flags[name], `--${key}`), wrap(env[variableName], variableName), inFile.get(key)];
 }
 
-export function byDefault(
-  setting: SettingRow,
-  before: Readonly<Record<string, unknown>>,
-  cwd: string,
-): SettingInput {
-  // If the data folder is invalid, use `cwd` in its place, so that the error is not repeated for each default
-  // that depends on it.
-  const raw =
-    typeof setting.default === 'string' ? setting.default : setting.default(String(before.data ?? cwd));
+/** Returns the default of a setting as an input. `data` is the path of the data folder. */
+export function byDefault(setting: WrittenRow, data: string, cwd: string): SettingInput {
+  const raw = typeof setting.default === 'string' ? setting.default : setting.default(data);
   return settingInput(raw, `default of ${setting.key}`, cwd);
 }

@@ -1,66 +1,87 @@
 /**
- * Every setting of the server, as rows of one table. The flags of `lockholm serve`, the environment variables
- * and the keys of the YAML file come from it. `npm run generate` writes docs/reference/configuration.md from
- * it.
- *
- * `needsApproval` marks a setting whose change needs multi-party approval, if the server has custodians.
- * `isShared` marks a setting that has one value for all nodes of a high-availability cluster. `ifOutdated`
- * says whether a restore with an old value fails, is unsafe, or is harmless. row.ts documents all fields.
+ * Declares every setting of the server, here or in rows/. The type `Settings`, the flags of `lockholm serve`,
+ * the environment variables and the keys of the YAML file all come from these declarations, and so do the
+ * sandbox's rules and the monitored folders. `npm run generate` writes docs/reference/configuration.md from
+ * them. row.ts documents the members of a declaration.
  */
-
+import { dirname, join } from 'node:path';
+import { journalPath, objectsPath, spareImagesPath, TILES_FOLDER } from '../../base/files/data-files.ts';
+import type { NamedFolder } from '../../base/files/disk-gauge.ts';
 import { levels } from '../../base/log.ts';
-import { backupRows } from './backup.ts';
-import { consoleRows } from './console.ts';
+import { hsmBackupsPath, hsmFolders } from '../../keys/hsm-host/files.ts';
+import { findHsmHome, hsmHomeProbes } from '../../keys/hsm-host/home.ts';
+import { volumeFolders } from '../../keys/volume-host/layout.ts';
 import { declaredFacts } from './facts.ts';
-import { hsmHostRows } from './hsm-hosts.ts';
-import { issuerRows } from './issuer-files.ts';
-import { keyHostRows } from './key-host.ts';
-import { asRow, machinesRow } from './machines.ts';
-import { objectRows } from './objects.ts';
-import { isSooner, unsafeIf } from './outdated.ts';
-import {
-  devices,
-  flag,
-  hostNames,
-  httpsOrigin,
-  integer,
-  listenAddress,
-  loopbackNetwork,
-  networks,
-  oneOf,
-  optionalPath,
-  path,
-  regions,
-  size,
-} from './parsers.ts';
-import { proxyRows } from './proxy.ts';
-import { formerRowOf } from './renamed.ts';
-import { row, type SettingRow, type WrittenRow } from './row.ts';
-import { sealRows } from './seal.ts';
-import { signInRows } from './sign-in.ts';
-import { storeRows } from './store.ts';
-import { tlsRows } from './tls.ts';
-import { volumeRows } from './volumes.ts';
-import { witnessesRow } from './witnesses.ts';
-import { xksAllowListRow, xksRows } from './xks.ts';
+import { hasMore, isSooner } from './outdated.ts';
+import { devices, flag, hostNames, httpsOrigin, integer, listenAddress, loopbackNetwork, networks, oneOf, optional, optionalPath, path, regions, size } from './parsers.ts';
+import type { StorageSettings } from './path-facts.ts';
+import { file, type Named, type Part, type Setting, setting, type ValueOf, withNames, withPaths } from './row.ts';
+import { backupRows } from './rows/backup.ts';
+import { consoleRows } from './rows/console.ts';
+import { issuerRows } from './rows/issuers.ts';
+import { machineRows, machinesList } from './rows/machines.ts';
+import { objectRows } from './rows/objects.ts';
+import { proxyRows } from './rows/proxy.ts';
+import { sealRows } from './rows/seal.ts';
+import { signInRows } from './rows/sign-in.ts';
+import { storeRows } from './rows/store.ts';
+import { tlsRows } from './rows/tls.ts';
+import { witnessRows } from './rows/witnesses.ts';
+import { xksAllowListRows, xksRows } from './rows/xks.ts';
 
 /** The value of `data` for a server whose data is removed when it stops. */
 export const IN_MEMORY = ':memory:';
 
-export const settingRows: readonly SettingRow[] = [
-  row('data', {
+/**
+ * Returns the data folder and its subfolders. Each subfolder can be a mount or a link. The data folder is
+ * labelled `database` only with SQLite, because PostgreSQL's space is measured separately.
+ */
+const dataFolders = ({ data, store }: StorageSettings): readonly NamedFolder[] => [
+  { id: store === null ? 'database' : 'data', folder: data },
+  { id: 'journal', folder: journalPath(data) },
+  { id: 'tiles', folder: join(data, TILES_FOLDER) },
+  { id: 'objects', folder: objectsPath(data) },
+  { id: 'orders', folder: join(data, 'orders') },
+  { id: 'spare-images', folder: spareImagesPath(data) },
+  ...volumeFolders(data),
+  { id: 'hsm-backups', folder: hsmBackupsPath(data) },
+];
+
+const declarations = {
+  data: withPaths({
     takes: '<folder>',
     description:
       'the data folder, created at the first start; :memory: uses a temporary folder that is removed at shutdown',
     default: './data',
-    parse: (raw, folder) => (raw === IN_MEMORY ? IN_MEMORY : path(raw, folder)),
+    parse: (raw, base) => (raw === IN_MEMORY ? IN_MEMORY : path(raw, base)),
+access: { write: (_, settings) => dataFolders(settings).map((each) => each.folder) },
+monitored: (_, settings) => dataFolders(settings),
+secret: 'collected',
+recoveryFiles: 'none',
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  asRow,
+  hsmFiles: withPaths({
+    takes: '<folder>',
+    description:
+      'the folder for the files of the HSMs that run on the server, where the sandboxed API process cannot read them; the server moves existing files there at startup',
+    default: '',
+    defaultText: '<data>-hsm-files, or else the data folder',
+    parse: optionalPath,
+// The custody report also looks for HSM files that a restore has replaced. The API process may list these
+// files, but not read them.
+access: { list: (_, settings) => hsmHomeProbes(settings).map((probe) => dirname(probe)) },
+monitored: (home, settings) => hsmFolders(home ?? findHsmHome(settings)),
+secret: 'collected',
+recoveryFiles: 'none',
+    needsApproval: false,
+    isShared: false,
+    ifOutdated: 'unsafe',
+  }),
+  ...machineRows,
   ...storeRows,
-  row('listen', {
+  listen: setting({
     takes: '<host:port>',
     description:
       'the listen address of the API; use [v6]:port for IPv6, [::]:port for all IPv4 and IPv6 addresses, and port 0 for any free port',
@@ -70,7 +91,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  row('publicUrl', {
+  publicUrl: setting({
     takes: '<url>',
     description:
       'the URL at which clients reach the server; it is written into join files, and into the certificate that --tls auto creates',
@@ -82,31 +103,40 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  row('adminListen', {
+  adminListen: setting({
     takes: '<host:port>',
     description: 'the listen address for /metrics, /livez and /readyz, which need no authentication',
     default: '',
     defaultText: 'none',
-    parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
+    parse: optional(listenAddress),
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  row('adminPeers', {
+  adminPeers: setting({
     takes: '<host:port>',
     description:
       'a DNS name that resolves to the --admin-listen addresses of all nodes; a node that cannot reach the database then fails /readyz if another node still can',
     default: '',
     defaultText: 'none',
-    parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
+    parse: optional(listenAddress),
     needsApproval: false,
     isShared: false,
     ifOutdated: 'harmless',
   }),
   ...consoleRows,
   ...xksRows,
-  ...volumeRows,
-  row('dev', {
+  volumeListen: setting({
+    takes: '<host:port>',
+    description: 'the listen address for NBD connections to attached volumes, which always use TLS',
+    default: '',
+    defaultText: 'port 10809 on the host of --listen',
+    parse: optional(listenAddress),
+    needsApproval: false,
+    isShared: false,
+    ifOutdated: 'unsafe',
+  }),
+  dev: setting({
     takes: '',
     description:
       'development mode, for tests only: accept any access key and signature; the data folder is permanently marked as a development folder',
@@ -116,7 +146,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  row('devOpen', {
+  devOpen: setting({
     takes: '',
     description: 'like --dev, but also accept connections from other machines; required in a container',
     default: 'off',
@@ -125,18 +155,17 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  row('init', {
-    takes: '<file>',
+  init: file({
     description:
       'a YAML file, or a folder of YAML files, that lists keys, users, buckets and other resources to create at startup',
-    default: '',
-    defaultText: 'none',
-    parse: optionalPath,
+access: 'read',
+secret: 'init-material',
+isInRecoveryFolder: false,
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  row('s3Domain', {
+  s3Domain: setting({
     takes: '<names>',
     description:
       'the domains for virtual-hosted-style S3 requests, such as keys.example.com for BUCKET.keys.example.com',
@@ -147,28 +176,27 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('s3CustomerKeys', {
+  s3CustomerKeys: setting({
     takes: '<tls|http>',
     description: 'set to http to also accept customer-provided keys (SSE-C) over plain HTTP',
     default: 'tls',
     parse: oneOf(['tls', 'http']),
     needsApproval: false,
     isShared: false,
-    ifOutdated: unsafeIf((saved) => saved === 'http'),
+    ifOutdated: { unsafeIf: (saved) => saved === 'http' },
   }),
-  row('s3OldSignatures', {
+  s3OldSignatures: setting({
     takes: '<on|off>',
     description: 'set to off to refuse presigned S3 URLs and forms that use Signature Version 2',
     default: 'on',
     parse: oneOf(['on', 'off']),
     needsApproval: false,
     isShared: true,
-    ifOutdated: unsafeIf((saved) => saved === 'on'),
+    ifOutdated: { unsafeIf: (saved) => saved === 'on' },
   }),
   ...tlsRows,
   ...sealRows,
-  ...keyHostRows,
-  row('sandbox', {
+  sandbox: setting({
     takes: '<on|off>',
     description:
       'set to off to disable the sandbox, which stops the API process from reading the seal; see docs/deployment/sandbox.md',
@@ -178,9 +206,9 @@ export const settingRows: readonly SettingRow[] = [
     // read.
     needsApproval: false,
     isShared: false,
-    ifOutdated: unsafeIf((saved) => saved === 'off'),
+    ifOutdated: { unsafeIf: (saved) => saved === 'off' },
   }),
-  row('regions', {
+  regions: setting({
     takes: '<names>',
     description: 'the Regions to serve, separated by commas; requests for other Regions are refused',
     default: '',
@@ -190,7 +218,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: true,
     ifOutdated: 'unsafe',
   }),
-  row('logLevel', {
+  logLevel: setting({
     takes: '<level>',
     description: `the level of the server log: ${levels.join(', ')}; debug logs every request`,
     default: 'info',
@@ -200,18 +228,18 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('journalSegmentSize', {
+  /** In bytes. */
+  journalSegmentSize: setting({
     takes: '<size>',
     description: 'the size at which a new audit log segment starts',
     default: '256MiB',
     parse: size('64KiB', '4GiB'),
-    // The help omits this setting, because a new segment starts every day anyway.
-    isObsolete: true,
     needsApproval: false,
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('auditBudget', {
+  /** In bytes per day. */
+  auditBudget: setting({
     takes: '<size>',
     description:
       'how much each account’s denied requests, and separately its unsigned requests, may add to the audit log per day before they are throttled',
@@ -222,18 +250,17 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('auditRetentionDays', {
+  auditRetentionDays: setting({
     takes: '<days>',
     description: 'the age at which audit log segments are deleted; 0 keeps them indefinitely',
     default: '0',
     parse: integer(0, 36_500),
-    storedKey: 'journal-retention-days',
     needsApproval: true,
     isShared: true,
-    ifOutdated: unsafeIf(isSooner),
+    ifOutdated: { unsafeIf: isSooner },
   }),
-  witnessesRow,
-  row('domainKeyRotationDays', {
+  ...witnessRows,
+  domainKeyRotationDays: setting({
     takes: '<days>',
     description:
       'the age at which the domain key, which encrypts all stored keys, is rotated; 0 disables automatic rotation',
@@ -242,10 +269,10 @@ export const settingRows: readonly SettingRow[] = [
     reloads: true,
     needsApproval: false,
     isShared: true,
-    ifOutdated: unsafeIf((saved, present) => isSooner(present, saved)),
+    ifOutdated: { unsafeIf: (saved, present) => isSooner(present, saved) },
   }),
   ...objectRows,
-  row('abandonedUploadDays', {
+  abandonedUploadDays: setting({
     takes: '<days>',
     description: 'the age at which incomplete S3 multipart uploads are deleted; 0 keeps them indefinitely',
     default: '7',
@@ -256,7 +283,7 @@ export const settingRows: readonly SettingRow[] = [
     ifOutdated: 'harmless',
   }),
   ...backupRows,
-  row('anonymousRequests', {
+  anonymousRequests: setting({
     takes: '<number>',
     description:
       'the maximum rate of unsigned requests per second to an account’s public buckets; 0 refuses them all',
@@ -265,9 +292,9 @@ export const settingRows: readonly SettingRow[] = [
     reloads: true,
     needsApproval: false,
     isShared: true,
-    ifOutdated: unsafeIf((saved, present) => saved > 0 && present === 0),
+    ifOutdated: { unsafeIf: (saved, present) => saved > 0 && present === 0 },
   }),
-  row('jsonValues', {
+  jsonValues: setting({
     takes: '<number>',
     description: 'the maximum number of member names and values in the JSON body of one request',
     default: '20000',
@@ -276,7 +303,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('drainTimeout', {
+  drainTimeout: setting({
     takes: '<seconds>',
     description: 'how long a shutdown waits for running requests',
     default: '10',
@@ -285,7 +312,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('maxConnections', {
+  maxConnections: setting({
     takes: '<number>',
     description:
       'the maximum number of open connections; at the limit, the oldest connection without a signed request is closed',
@@ -295,7 +322,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('maxConnectionsPerAddress', {
+  maxConnectionsPerAddress: setting({
     takes: '<number>',
     description: 'the maximum number of open connections from one address or one IPv6 /64 network',
     default: '1000',
@@ -304,7 +331,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('trustedProxies', {
+  trustedProxies: setting({
     takes: '<networks>',
     description: 'the addresses and networks of TLS-terminating proxies whose forwarding headers are trusted',
     default: '',
@@ -315,7 +342,7 @@ export const settingRows: readonly SettingRow[] = [
     // If an outdated list lacks a proxy, policies see the proxy's address instead of its clients' addresses.
     ifOutdated: 'unsafe',
   }),
-  row('keyQuota', {
+  keyQuota: setting({
     takes: '<number>',
     description: 'the maximum number of customer managed keys per account and Region',
     default: '100000',
@@ -325,7 +352,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: true,
     ifOutdated: 'harmless',
   }),
-  row('requestQuotas', {
+  requestQuotas: setting({
     takes: '<off|aws>',
     description: 'set to aws to throttle each account’s KMS requests at the same rates as AWS',
     default: 'off',
@@ -335,12 +362,12 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('attestationRoots', {
-    takes: '<file>',
+  attestationRoots: file({
     description: 'the root certificates to trust for attestation documents in `Recipient` (PEM)',
-    default: '',
     defaultText: "AWS's root for Nitro Enclaves and NitroTPM",
-    parse: optionalPath,
+access: 'read',
+secret: 'public',
+isInRecoveryFolder: true,
     needsApproval: true,
     isShared: true,
     ifOutdated: 'unsafe',
@@ -348,8 +375,9 @@ export const settingRows: readonly SettingRow[] = [
   ...issuerRows,
   ...signInRows,
   ...proxyRows,
-  xksAllowListRow,
-  row('hsmNetwork', {
+  ...xksAllowListRows,
+  /** The value is the first two octets of the network. */
+  hsmNetwork: setting({
     takes: '<network>',
     description:
       'the loopback network from which HSM addresses are assigned: any /16 network within 127.0.0.0/8',
@@ -359,7 +387,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('hsmPort', {
+  hsmPort: setting({
     takes: '<port>',
     description:
       'the port of every HSM; on an HSM host, the first HSM uses this port and the others use the following ports',
@@ -369,19 +397,35 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  ...hsmHostRows,
-  row('devices', {
+  hsmAllowList: setting({
+    takes: '<networks>',
+    description:
+      'the networks in which tenants may add their own HSM hosts; 0.0.0.0/0 means all public addresses',
+    default: '',
+    defaultText: 'none',
+    parse: networks,
+    reloads: true,
+    needsApproval: false,
+    isShared: true,
+    ifOutdated: { unsafeIf: hasMore },
+  }),
+  devices: withPaths({
     takes: '<file>',
     description:
       'a file that lists the hardware HSMs (PKCS#11 tokens) in which clusters may store their keys; see docs/kms/hardware-hsms.md',
     default: '',
     defaultText: 'none',
     parse: devices,
+// Only the supervisor reads the file.
+access: 'none',
+monitored: 'none',
+secret: { harmless: 'It names modules and tokens, but has no PIN.' },
+recoveryFiles: 'none',
     needsApproval: true,
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  row('facts', {
+  facts: setting({
     description: 'declared facts for the custody report; see docs/reference/declared-facts.md',
     default: '[]',
     defaultText: 'none',
@@ -391,14 +435,27 @@ export const settingRows: readonly SettingRow[] = [
     isShared: true,
     ifOutdated: 'unsafe',
   }),
-];
+};
 
-/** Returns the name that users know for a setting, given the name under which the database stores it. */
-export const keyOfStored = (stored: string): string =>
-  settingRows.find(({ storedKey }) => storedKey === stored)?.key ?? stored;
+
+/** The parsed settings. Paths are absolute, and a setting that is not set is null or an empty list. */
+export type Settings = {
+  readonly [Name in keyof typeof declarations]: ValueOf<(typeof declarations)[Name]>;
+};
+
+/** The declaration of a member of `Settings`, with its names. */
+export type SettingRow = Named<keyof Settings> & (Setting<unknown> | Part<unknown>);
+/** The declaration of a setting that users write, with its names. */
+export type WrittenRow = Named<string> & Setting<unknown>;
+
+/** Every member of `Settings`. `data` comes first, because the defaults of other members depend on it. */
+export const settingRows: readonly SettingRow[] = (Object.keys(declarations) as (keyof Settings)[]).map(
+  (name) => withNames(name, declarations[name]),
+);
+
+export const machinesRow: WrittenRow = withNames('machines', machinesList);
 
 /** Every setting that a flag, a variable or the file may give. */
-export const writtenRows: readonly WrittenRow[] = [
-  ...settingRows.flatMap((each) => (each === asRow ? [each, machinesRow] : [each])),
-  ...settingRows.flatMap((each) => formerRowOf(each) ?? []),
-];
+export const writtenRows: readonly WrittenRow[] = settingRows.flatMap((row) =>
+  row.isPart ? [] : row.name === 'as' ? [row, machinesRow] : [row],
+);

@@ -1,53 +1,11 @@
-/**
- * Defines the settings that specify where EBS volumes are stored and served, one `row` each. Those with
- * `isFormer` are now written as part of the setting `machines`. `ifOutdated` is the effect of an old value on
- * a restore.
- */
-import { join } from 'node:path';
-import { type ListenAddress, listenAddress, path } from './parsers.ts';
-import { row, type SettingRow } from './row.ts';
-import type { Settings } from './values.ts';
-
-export const volumeRows: readonly SettingRow[] = [
-  row('volumeListen', {
-    takes: '<host:port>',
-    description: 'the listen address for NBD connections to attached volumes, which always use TLS',
-    default: '',
-    defaultText: 'port 10809 on the host of --listen',
-    parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'unsafe',
-  }),
-  row('volumeHost', {
-    takes: '<host:port>',
-    description: 'the address of the volume host, which stores the volumes of a high-availability deployment',
-    default: '',
-    defaultText: 'none',
-    parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
-    // A change needs multi-party approval, because that machine gets the data keys of volumes.
-    needsApproval: true,
-    isShared: false,
-    ifOutdated: 'fails',
-    isFormer: true,
-  }),
-  row('volumeHostKey', {
-    takes: '<file>',
-    description: 'the pre-shared key of the volume host',
-    default: (data) => join(data, 'volume-host-key'),
-    defaultText: '<data>/volume-host-key',
-    parse: path,
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'harmless',
-    isFormer: true,
-  }),
-];
+/** Checks and combines the settings that specify where EBS volumes are stored and served. */
+import type { ListenAddress } from './parsers.ts';
+import type { Settings } from './table.ts';
 
 /** Returns an error message if a volume host is set without a PostgreSQL database (`store`). */
 export const volumeProblems = ({ volumeHost, store }: Settings): readonly string[] =>
   volumeHost !== null && store === null
-    ? ['volume-host needs store: a single server keeps its volumes in its data folder']
+    ? ['a volume-host in machines needs store: a single server keeps its volumes in its data folder']
     : [];
 
 /** IANA's port for NBD. */

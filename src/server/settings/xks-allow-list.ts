@@ -9,13 +9,13 @@ import { messageOf } from '../../base/errors.ts';
 import { certificatesIn } from '../../base/files/trust/validity.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
 import type { AllowedProxy } from '../platform/service/platform.ts';
-import { integer, networks, optionalPath, type Parser, path } from './parsers.ts';
+import { integer, networks, optionalPath, type PathParser, path } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 
 const KEYS = ['networks', 'port', 'ca', 'timeout-ms'];
 
 /** Reads the file, and the certificates that it names. */
-export const xksAllowList: Parser<readonly AllowedProxy[]> = (raw, folder) => {
+export const xksAllowList: PathParser<readonly AllowedProxy[]> = (raw, folder) => {
   const file = optionalPath(raw, folder);
   if (file === null) return [];
   try {
@@ -39,7 +39,7 @@ function parseEntry(host: string, entry: Readonly<Record<string, unknown>>, fold
   const unknown = Object.keys(entry).find((key) => !KEYS.includes(key));
   if (unknown !== undefined)
     throw new Error(`${host} has no setting "${unknown}"${didYouMean(unknown, KEYS)}`);
-  const member = <T>(key: string, parser: Parser<T>): T | undefined => {
+  const member = <T>(key: string, parser: PathParser<T>): T | undefined => {
     try {
       return entry[key] === undefined ? undefined : parser(entry[key], folder);
     } catch (error) {
@@ -55,7 +55,7 @@ function parseEntry(host: string, entry: Readonly<Record<string, unknown>>, fold
   };
 }
 
-const certificates: Parser<string> = (raw, folder) => {
+const certificates: PathParser<string> = (raw, folder) => {
   const pem = readFileSync(path(raw, folder), 'utf8');
   // Check the file here, because Node.js silently ignores a `ca` that it cannot parse.
   if (certificatesIn(pem).length === 0) throw new Error('a file of certificates in PEM');

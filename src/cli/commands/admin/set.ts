@@ -1,16 +1,13 @@
 /** `lockholm admin set`: validates changes to settings, and writes them to the configuration file. */
 
 import { dirname, resolve } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { didYouMean } from '../../../base/text/did-you-mean.ts';
-import { machinesIn } from '../../../server/settings/machine-entries.ts';
-import { renamings } from '../../../server/settings/renamed.ts';
-import { loadSettings, type Settings, type WrittenRow } from '../../../server/settings/settings.ts';
-import { settingRows, writtenRows } from '../../../server/settings/table.ts';
+import { loadSettings, } from '../../../server/settings/settings.ts';
+import { writtenRows } from '../../../server/settings/table.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { filesBeside } from '../../installation/layout.ts';
-import { loadSettingsFile, setMachines } from '../../installation/machine-settings.ts';
+import { setMachines } from '../../installation/machine-settings.ts';
 import { findHarm, readAsRestored } from '../../installation/outdated-copy.ts';
 import { asUsageError, DEFAULT_FILE, findSettingsFile } from '../../installation/settings-file.ts';
 import { requirePrivateFile } from '../../setup/proxy.ts';
@@ -46,11 +43,9 @@ export function registerSet(admin: Command): void {
         );
       const before = file.isNew ? undefined : readAsRestored(path, path);
       for (const { key, value } of changes) file.set(key, value);
-      if (file.has('machines')) foldIntoMachines(file, settings, changes);
+      if (changes.some(({ key }) => key === 'machines')) setMachines(file, settings);
       await file.write();
-      const isMove = changes.some(({ name }) =>
-        ['data', 'hsmFiles', 'seal', 'backup', 'onDemandBackups'].includes(name),
-      );
+      const isMove = changes.some(({ paths }) => paths.isWritten);
       const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
       // systemd sets up its sandbox when the service starts, so a reload cannot grant access to a new folder.
       const canReload = commands.length === 0 && changes.every(({ reloads }) => reloads);
@@ -66,34 +61,11 @@ export function registerSet(admin: Command): void {
     });
 }
 
-/**
- * Moves the older settings that each name one host into the `machines` list, because a configuration file
- * must not have both forms. Throws Failure if the list cannot represent a change.
- */
-function foldIntoMachines(file: DeclarationsFile, settings: Settings, changes: readonly WrittenRow[]): void {
-  if (!changes.some(({ key, isFormer }) => isFormer || key === 'machines')) return;
-  const folded = file.isNew ? settings : loadSettingsFile(file.path, machinesIn(settings));
-  const lost = settingRows.find(
-    ({ name, isFormer }) =>
-      isFormer &&
-      changes.some((each) => each.name === name) &&
-      !isDeepStrictEqual(folded[name], settings[name]),
-  );
-  if (lost !== undefined)
-    throw new Failure(`${lost.key} belongs to no entry of machines. Set machines in its place.`, EXIT_USAGE);
-  setMachines(file, settings);
-}
-
 function parseChange(pair: string) {
-  const [given = '', ...value] = pair.split('=');
-  // Write a renamed setting under its current name, which would override the former name in the file.
-  const renaming = renamings.find(({ former }) => former.key === given);
-  const key = renaming?.current.key ?? given;
+  const [key = '', ...value] = pair.split('=');
   const rows = writtenRows.filter(({ takes }) => takes !== undefined);
   const row = rows.find((each) => each.key === key);
-  const text = value.join('=');
-  if (row !== undefined && value.length > 0)
-    return { ...row, value: renaming === undefined ? text : String(renaming.convert(text)) };
+  if (row !== undefined && value.length > 0) return { ...row, value: value.join('=') };
   const problem = row
     ? `needs a value: ${key}=VALUE`
     : `is not a setting${didYouMean(

@@ -51,14 +51,14 @@ export interface BackupSettings {
   key(flags: Flags, findShares: FindShares): Promise<BackupKey>;
 }
 
-const BUCKET_FLAGS = ['backup-endpoint', 'backup-region', 'backup-ca', 'backup-credentials'];
+const BUCKET_FLAGS = ['backup-endpoint', 'backup-ca', 'backup-credentials'];
 const STORE_FLAGS = ['store-password-file'];
-const SEAL_FLAGS = ['seal', 'seal-command', 'seal-pkcs11', 'key-host', 'key-host-key'];
+const SEAL_FLAGS = ['seal', 'seal-command', 'seal-pkcs11', 'machines'];
 
 function addFlags(command: Command, { flags }: BackupSettings, keys: readonly string[]): Command {
-  for (const { key, takes, description, env, isObsolete = false } of flags)
+  for (const { key, takes, description, env } of flags)
     if (keys.includes(key))
-      command.addOption(new Option(`--${key} ${takes}`, `${description} (${env})`).hideHelp(isObsolete));
+      command.addOption(new Option(`--${key} ${takes}`, `${description} (${env})`));
   return command;
 }
 
@@ -70,7 +70,7 @@ export const addBucketOptions = optionGroup((command, settings: BackupSettings) 
 );
 
 export const addSealOptions = optionGroup((command, settings: BackupSettings) => {
-  const withFlags = setElsewhere<{ seal?: string; keyHost?: string }>()(
+  const withFlags = setElsewhere<{ seal?: string; machines?: string }>()(
     addFlags(command, settings, SEAL_FLAGS),
   );
   return addShareOption(withFlags).hook('preAction', (self) => {

@@ -4,7 +4,7 @@
  */
 
 import { resolve } from 'node:path';
-import { InvalidArgumentError, Option } from 'commander';
+import { InvalidArgumentError } from 'commander';
 import { messageOf } from '../../../base/errors.ts';
 import { NO_PROXIES, type Proxies } from '../../../base/net/proxy.ts';
 import {
@@ -27,7 +27,6 @@ export const addObjectOptions = optionGroup((command) =>
   command
     .option('--objects <url>', 'restore object content into this unused s3://BUCKET/PREFIX', requireBucketUrl)
     .option('--objects-endpoint <url>', 'the S3 endpoint for --objects')
-    .addOption(new Option('--objects-region <name>').hideHelp())
     .option('--objects-ca <file>', 'the CA certificates to trust for that endpoint (PEM)', parsePath)
     .option(
       '--objects-credentials <file>',
@@ -40,7 +39,7 @@ export type ObjectOptions = OptionsOf<typeof addObjectOptions>;
 
 /** Returns the bucket to fill, if any. Throws a Failure if its options are incomplete or invalid. */
 export function objectBucketOf(options: ObjectOptions, proxies: Proxies): BucketSettings | undefined {
-  const { objects = '', objectsEndpoint, objectsRegion = null, objectsCa, objectsCredentials } = options;
+  const { objects = '', objectsEndpoint, objectsCa, objectsCredentials } = options;
   if (objects === '' && objectsEndpoint === undefined) return undefined;
   if (!isBucketUrl(objects) || objectsEndpoint === undefined || objectsCredentials === undefined)
     throw new Failure(
@@ -50,7 +49,6 @@ export function objectBucketOf(options: ObjectOptions, proxies: Proxies): Bucket
     return {
       url: parseBucketUrl(objects).url,
       endpoint: parseEndpoint(objectsEndpoint),
-      region: objectsRegion,
       ca: objectsCa === undefined ? null : resolve(objectsCa),
       credentials: resolve(objectsCredentials),
       proxies,

@@ -35,14 +35,14 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      '\nA backup in a bucket is encrypted. Without --seal or --key-host, damaged objects are detected, but missing ones are not.\n' +
+      '\nA backup in a bucket is encrypted. Without --seal, or --machines with a key host, damaged objects are detected, but missing ones are not.\n' +
         'Exit codes: 1 a file is damaged or missing; 3 the server could not back up something.',
     )
-    .action(async (folder, { json, seal, keyHost }, self) => {
+    .action(async (folder, { json, seal, machines }, self) => {
       const line = progressLine();
       const progress = (bytes: number) => line.show(`${readableSize(bytes)} read`);
       const client = await openEncrypted(folder, self, settings);
-      if (client && seal === undefined && keyHost === undefined)
+      if (client && seal === undefined && machines === undefined)
         return showCiphertext(
           folder,
           await verifyCiphertext(client, progress).finally(() => line.end()),
@@ -100,7 +100,7 @@ function showCiphertext(
   json = false,
 ): void {
   const limit =
-    'Add --seal or --key-host to find forged objects, and missing ones other than recovery points.';
+    'Add --seal, or --machines with a key host, to find forged objects, and missing ones other than recovery points.';
   if (json) printJson({ Points: points, Damage: damage, Losses: [], Notices: [limit] });
   refuseDamage(url, damage);
   if (!json)

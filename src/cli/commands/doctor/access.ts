@@ -21,6 +21,7 @@ import { dateProblem } from '../../../verify/approvals/actions.ts';
 import { parseSignedFile } from '../../../verify/approvals/signed-file.ts';
 import { fetchCustodians } from '../../client/approval-request.ts';
 import { filesBeside } from '../../installation/layout.ts';
+import { changeOfKeyHost } from '../../installation/machine-settings.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import {
   type Check,
@@ -204,8 +205,9 @@ const sandbox: Check = (doctorContext) => {
       'This system offers no Landlock, so a flaw in the server could reveal the seal.',
       SANDBOX_PAGE,
     );
-  const [setting, secret] =
-    settings.keyHost === null ? ['seal', settings.seal] : ['key-host-key', settings.keyHostKey];
+  const secret = settings.keyHost === null ? settings.seal : settings.keyHostKey;
+  const moved = `SEAL-FOLDER/${basename(secret)}`;
+  const change = settings.keyHost === null ? `seal=${moved}` : changeOfKeyHost(settings, { key: moved });
   // The sandboxed process could reach a service manager if it runs as a user service, or as root.
   const mayReachManager = manager.length > 0 || statSync(settings.data).uid === 0;
   return passUnless(
@@ -213,7 +215,7 @@ const sandbox: Check = (doctorContext) => {
       problem(
         `The sandbox cannot hide ${path}. Stop the server, and give the seal and its copies a folder outside data, backup and on-demand-backups.`,
         path === secret
-          ? `mv ${quoteForShell(path)}* SEAL-FOLDER/ && ${set(`${setting}=SEAL-FOLDER/${basename(path)}`)}`
+          ? `mv ${quoteForShell(path)}* SEAL-FOLDER/ && ${set(change)}`
           : `mv ${quoteForShell(path)} SEAL-FOLDER/`,
         'readable',
       ),

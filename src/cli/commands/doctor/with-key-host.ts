@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { assertDefined } from '../../../base/ids.ts';
 import { findDataBeside } from '../../installation/data-disk.ts';
+import { changeOfKeyHost } from '../../installation/machine-settings.ts';
 import { isThisMachine } from '../../installation/this-machine.ts';
 import { SEAL_COPY } from '../../setup/recovery-folder.ts';
 import { quoteForShell } from '../../terminal/output.ts';
@@ -24,7 +25,7 @@ const sealOfServer: Check = async ({ settings, seals, sealProblem, command, set 
     (await isThisMachine(host)) &&
       problem(
         'The key host is this machine, so root here has the seal.',
-        set('key-host=OTHER-MACHINE:4571'),
+        set(changeOfKeyHost(settings, { address: 'OTHER-MACHINE:4571' })),
         'same-machine',
       ),
     seals.some(({ KeyHost, KeyHostSince }) => KeyHost !== undefined && KeyHostSince === undefined) &&
@@ -36,7 +37,7 @@ const sealOfServer: Check = async ({ settings, seals, sealProblem, command, set 
     folder !== undefined &&
       problem(
         `${keyHostKey} is on the same disk as ${folder}, so a copy of that disk has both.`,
-        `mv ${quoteForShell(keyHostKey)} /OTHER-DISK/ && ${set('key-host-key=/OTHER-DISK/key-host-key')}`,
+        `mv ${quoteForShell(keyHostKey)} /OTHER-DISK/ && ${set(changeOfKeyHost(settings, { key: '/OTHER-DISK/key-host-key' }))}`,
       ),
   );
 };

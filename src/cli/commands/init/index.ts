@@ -13,11 +13,11 @@ import { type Command, Option } from 'commander';
 import { readLastDrill } from '../../../server/backup/drill-record.ts';
 import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';
 import { hostsIn } from '../../../server/settings/machine-entries.ts';
-import { renamings } from '../../../server/settings/renamed.ts';
 import { type Layout, layoutFor } from '../../installation/layout.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
 import { OFF_SITE_BACKUP } from '../../off-site-backup/code.ts';
 import { givenFlags } from '../../program/program.ts';
+import { suggestHiddenOptions } from '../../program/suggestions.ts';
 import { completeAnswers, readAnswers } from '../../setup/answers.ts';
 import { refusal } from '../../setup/machine-plan.ts';
 import { planServer, type Site } from '../../setup/plan.ts';
@@ -110,23 +110,21 @@ export function registerInit(program: Command): void {
     )
     .allowExcessArguments();
   const command = addMachineOptions(addShareOption(withOwn));
-  for (const { key, takes, text, isFormer = false, isForProviders } of questions) {
-    const option = new Option(`--${key} ${takes}`, text).hideHelp(isFormer);
+  for (const { key, takes, text, isForProviders } of questions) {
+    const option = new Option(`--${key} ${takes}`, text);
     command.addOption(isForProviders ? option.helpGroup(FOR_PROVIDERS) : option);
   }
   for (const { key, takes } of unaskedSettings) command.addOption(new Option(`--${key} ${takes}`).hideHelp());
-  for (const { former } of renamings) command.addOption(new Option(`--${former.key} <value>`).hideHelp());
   groupOptions(command.options);
+  suggestHiddenOptions(command);
   command.action(async (options) => {
     const { dryRun = false, anotherNode, restore, at, share, machine, keyFile } = options;
     refuseArguments(command.args);
     const flags = givenFlags(command);
     if (options.as === OFF_SITE_BACKUP)
       return (await import('../../off-site-backup/init.ts')).initBackupMachine(flags);
-    const given = withoutFormerNames(
-      readAnswers(
-        Object.fromEntries(command.options.map((each) => [each.name(), flags[each.attributeName()]])),
-      ),
+    const given = readAnswers(
+      Object.fromEntries(command.options.map((each) => [each.name(), flags[each.attributeName()]])),
     );
     const kind = (options.asKeyHost ? 'key-host' : options.as) ?? (restore && kindOfRecoveryFolder(restore));
     if (options.stolen && (kind || restore === undefined || options.from === undefined))
@@ -163,10 +161,6 @@ function kindOfRecoveryFolder(folder: string): KindName | undefined {
   const copy = findSettingsCopy(folder);
   return kindOfFile(copy && join(folder, copy));
 }
-
-/** Renames `--key-host-allow`, from version 0.4.0, to its current name `--server`. */
-const withoutFormerNames = ({ 'key-host-allow': server, ...others }: Answers): Answers =>
-  server === undefined ? others : { server, ...others };
 
 /** Throws Failure if an option was given that applies only to another kind of machine. */
 function refuseOtherOptions(options: MachineOptions, kind: KindName | undefined): void {

@@ -104,7 +104,6 @@ export function draftRestore(
   let settings = load();
   const { entries, admissions } = planEnrollments(codes, layout, hostsIn(settings));
   if (admissions.length > 0) {
-    for (const { key, isFormer } of passedSettings) if (isFormer) delete changes[key];
     changes.machines = JSON.stringify(entries);
     settings = load();
   }

@@ -50,7 +50,7 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
   const provider = providerIn(options);
   const api = await openAccount(options);
   const listen =
-    answers.listen === undefined ? listenAddress(await defaultListen(api), '/') : settings.listen;
+    answers.listen === undefined ? listenAddress(await defaultListen(api)) : settings.listen;
   const address = hostAndPort(listen);
   const replacement =
     restore === undefined || dryRun

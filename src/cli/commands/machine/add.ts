@@ -61,7 +61,7 @@ export function parseCode(text: string): MachineCode {
   const [, name, address, secret = ''] = /^([a-z-]+)@([^/]+)\/([^/]+)$/.exec(text) ?? [];
   const kind = kindNames.find((each) => each === name && machineKinds[each].admission === 'code');
   try {
-    if (kind && isCodeSecret(secret)) return { kind, address: listenAddress(address, '/'), secret };
+    if (kind && isCodeSecret(secret)) return { kind, address: listenAddress(address), secret };
   } catch {
     // A wrong address gets the same advice as any other wrong part.
   }

@@ -71,7 +71,7 @@ async function removeFromSettings(name: string, { data, config: flag, json }: Op
   const config = resolve(found);
   const entries = hostsIn(loadSettingsFile(config));
   const [entry, ...others] = entries.filter(
-    ({ kind, address }) => kind === Kind && listenAddress(address, '/').host === Names.at(-1),
+    ({ kind, address }) => kind === Kind && listenAddress(address).host === Names.at(-1),
   );
   if (entry === undefined) throw new Failure(`${config} does not name that machine.`);
   if (others.length > 0)

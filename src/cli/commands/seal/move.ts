@@ -20,6 +20,7 @@ import { usersNotePath } from '../../../keys/seal/owner.ts';
 import { nextSealPath } from '../../../keys/seal/server-seal.ts';
 import { otherSeals, type SealReply } from '../../../keys/seal/state.ts';
 import { openCommandKeys, readSealState, useKeyHost } from '../../../server/key-host/commands.ts';
+import { hostsIn } from '../../../server/settings/machine-entries.ts';
 import type { Settings } from '../../../server/settings/settings.ts';
 import { requireReadable } from '../../../server/supervisor/check.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
@@ -82,7 +83,8 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
     if (before.keyHost !== null) throw refusal(`${config} names a key host already.`);
     const keyHostKey = keyFile ?? former.keyHostKey ?? join(dirname(before.seal), 'key-host-key');
     const withoutSeal = { seal: join(before.data, 'seal'), sealCommand: '', sealPkcs11: '' };
-    const settings = settingsFor({ config, keyHost, keyHostKey, ...withoutSeal });
+    const machines = JSON.stringify([...hostsIn(before), { kind: 'key-host', address: keyHost, key: keyHostKey }]);
+    const settings = settingsFor({ config, machines, ...withoutSeal });
     const site = { layout: filesBeside(resolve(config)), settings };
     const { host } = assertDefined(settings.keyHost ?? undefined, 'key host');
     using _stopped = await requireStopped(before.data);

@@ -19,7 +19,7 @@ import { isRefusedBySandbox } from '../../../base/processes/confined.ts';
 import { liveNodes } from '../../platform/database/nodes.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import { commitWithEvent, encodeServerEvent } from '../../platform/service/server-event.ts';
-import type { Settings } from '../../settings/values.ts';
+import type { Settings } from '../../settings/settings.ts';
 import { BackupError } from '../errors.ts';
 import {
   type BackupRecord,

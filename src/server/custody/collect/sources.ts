@@ -17,17 +17,12 @@ import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { RegisteredMachine } from '../../platform/machines/register.ts';
 import type { SignInSettings } from '../../platform/service/platform.ts';
+import type { FileSecret } from '../../settings/path-facts.ts';
 import type { Declared, DeclaredSince, SuppliedIssuer } from '../records/declarations.ts';
 import type { KeyHosts } from '../records/key-hosts.ts';
 import type { HsmFacts } from './hsms/hsm-facts.ts';
 
-/** The secrets, other than the seal, that can be in files named by the configuration. */
-export type FileSecret =
-  | 'bucket-credentials'
-  | 'database-password'
-  | 'volume-host-key'
-  | 'key-host-key'
-  | 'init-material';
+
 
 /** The machine that the server runs on, and the other machines that it works with. */
 export interface Machine {

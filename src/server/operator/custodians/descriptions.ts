@@ -14,7 +14,6 @@ import {
   quorumText,
   type Rules,
 } from '../../../verify/approvals/rules.ts';
-import { keyOfStored } from '../../settings/table.ts';
 
 export const rulesText = ({
   people,
@@ -45,7 +44,7 @@ export const settingsText = (settings: JsonObject = {}): readonly string[] =>
     .map((key) => {
       const value = settings[key];
       const shown = key === 'web-identity-keys' && Array.isArray(value) ? value.map(withFingerprint) : value;
-      return `The setting ${keyOfStored(key)} is ${canonicalJson(shown)}.`;
+      return `The setting ${key} is ${canonicalJson(shown)}.`;
     });
 
 /**

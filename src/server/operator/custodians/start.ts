@@ -13,11 +13,9 @@ import type { ApiProcessRows } from '../../platform/database/rows-contract.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import { type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import type { Domain } from '../../rotation/domain-keys/domain.ts';
-import { DEFAULT_GRACE_DAYS } from '../../settings/objects.ts';
-import { namesOf } from '../../settings/row.ts';
-import { NO_SIGN_IN } from '../../settings/sign-in.ts';
+import { loadSettings } from '../../settings/settings.ts';
 import type { StartContext } from '../../settings/start-context.ts';
-import { keyOfStored, settingRows } from '../../settings/table.ts';
+import { settingRows } from '../../settings/table.ts';
 import { loadRules } from './gate.ts';
 import { recordHeldSettings } from './held-settings.ts';
 import type { CustodianParts } from './parts.ts';
@@ -29,6 +27,15 @@ const settingsNeedingApproval = settingRows.filter(({ needsApproval }) => needsA
  * file's content, not its path.
  */
 const ROOTS = 'attestation-roots';
+
+/**
+ * Returns the defaults of the settings that need approval. If a release adds such a setting, the stored rules
+ * lack it, and its default counts as approved. Otherwise the operator could choose its value freely.
+ */
+function defaultSettings(): JsonObject {
+  const defaults = loadSettings({ flags: {}, env: {}, cwd: '/' });
+  return Object.fromEntries(settingsNeedingApproval.map(({ key, name }) => [key, defaults[name]])) as JsonObject;
+}
 
 export interface OpenCustodians extends CustodianParts {
   /** Returns the names of the configured settings that are not applied, because they are not approved. */
@@ -67,7 +74,7 @@ export async function openCustodians(
     sealedRules: () => domain.inForce.rulesSerial,
     givenSettings: () =>
       Object.fromEntries(
-        settingsNeedingApproval.map(({ storedKey: key, name }) => [
+        settingsNeedingApproval.map(({ key, name }) => [
           key,
           key === ROOTS ? rootsHash : live.given[name],
         ]),
@@ -84,21 +91,11 @@ export async function openCustodians(
     adoptions.run(async () => {
       const stored = await loadRules(parts);
       if (stored === undefined) return undefined;
-      const { settings: signed = {}, serial } = stored.value;
-      // Rules from before these settings existed implicitly approve their defaults: no hardware HSMs, volume
-      // host, public URL, issuer keys or SSO, and the default grace period.
-      const settings: JsonObject = {
-        devices: [],
-        'volume-host': null,
-        'objects-grace-days': DEFAULT_GRACE_DAYS,
-        'public-url': null,
-        'web-identity-keys': [],
-        ...Object.fromEntries(Object.entries(NO_SIGN_IN).map(([name, value]) => [namesOf(name).key, value])),
-        ...signed,
-      };
+      const { settings: signed, serial } = stored.value;
+      const settings = { ...defaultSettings(), ...signed };
       approved = settings;
-      const fixed = settingsNeedingApproval.filter(({ storedKey: key }) => key !== ROOTS && key in settings);
-      live.override(Object.fromEntries(fixed.map(({ storedKey: key, name }) => [name, settings[key]])));
+      const fixed = settingsNeedingApproval.filter(({ key }) => key !== ROOTS);
+      live.override(Object.fromEntries(fixed.map(({ key, name }) => [name, settings[key]])));
       return serial;
     });
   rows.watch(rulesTable, applyApproved);
@@ -108,7 +105,7 @@ export async function openCustodians(
     if (approved === undefined) return [];
     const given = parts.givenSettings();
     const changed = Object.entries(approved).filter(([key, value]) => !isDeepStrictEqual(value, given[key]));
-    return [...changed.map(([key]) => keyOfStored(key)), ...(live.given.init === null ? [] : ['init'])];
+    return [...changed.map(([key]) => key), ...(live.given.init === null ? [] : ['init'])];
   }
 
   async function recordHeldBack(): Promise<void> {

@@ -7,7 +7,7 @@ import { type BucketSettings, CREDENTIAL_VARIABLES, isStoreRegion } from './sett
 
 export interface BucketProfile {
   readonly credentials: AwsCredentials;
-  /** The `region` in the credentials file. It is used unless the settings or the store specify a Region. */
+  /** The `region` in the credentials file. It is used unless the store reports another Region. */
   readonly region: string | undefined;
 }
 

@@ -11,11 +11,6 @@ export interface BucketSettings {
   readonly url: string;
   /** The store's origin, such as `https://s3.eu-west-1.amazonaws.com`. Requests are path-style. */
   readonly endpoint: string;
-  /**
-   * The Region to sign for. If null, the client starts with the Region in the credentials file, or us-east-1,
-   * and switches if the store reports another.
-   */
-  readonly region: string | null;
   /** A PEM file with the certificates to trust instead of the system's. */
   readonly ca: string | null;
   /**

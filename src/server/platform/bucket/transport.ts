@@ -253,7 +253,7 @@ export class Transport {
    */
   async #send<Code extends StoreCode>(
     request: BucketRequest<Code>,
-    followsRegion = this.#settings.region === null,
+    followsRegion = true,
   ): Promise<Exchange | Code> {
     const lacksMd5 = request.method === 'PUT' && !this.#sendsMd5;
     const access = await this.#loadAccess();
@@ -373,7 +373,7 @@ export class Transport {
     const profile = await this.#profile.value;
     if (this.#ca && this.#ca.validity === undefined)
       throw new BucketError('refused', `${this.#ca.rejection}.`);
-    const region = this.#settings.region ?? this.#namedRegion ?? profile.region ?? FIRST_REGION;
+    const region = this.#namedRegion ?? profile.region ?? FIRST_REGION;
     return { credentials: profile.credentials, region, ca: this.#ca?.current };
   }
 

@@ -239,12 +239,11 @@ export interface ServiceSettings extends NameSettings, SignInSettings, Proxies {
   /** The Regions to serve. An empty list means all. */
   readonly regions: readonly Region[];
   /**
-   * `s3://BUCKET/PREFIX` if the content of objects is in a bucket. The next four settings are that bucket's
-   * endpoint, Region, CA file and credentials file.
+   * `s3://BUCKET/PREFIX` if the content of objects is in a bucket. The next three settings are that bucket's
+   * endpoint, CA file and credentials file.
    */
   readonly objects: string | null;
   readonly objectsEndpoint: string | null;
-  readonly objectsRegion: string | null;
   readonly objectsCa: string | null;
   readonly objectsCredentials: string | null;
   /** For how many days unused content stays in that bucket if a copy of the server may need it. */

@@ -1,7 +1,7 @@
 /**
  * Produces the facts (inputs of the custody report's rules) about the secrets in files that the configuration
  * names, such as the database password: who can read each file, and what access its secret gives.
- * server/operator/custody/setting-files.ts maps settings to these secrets.
+ * Each setting declares which of these secrets its file has (server/settings/path-facts.ts).
  */
 
 import { enforced, withBasis } from '../../../../custody/basis.ts';
@@ -13,7 +13,8 @@ import { presentKeyHosts } from '../machines/key-hosts.ts';
 import { machinesOf } from '../machines/nodes.ts';
 import { hostsOf, registerOf } from '../machines/register.ts';
 import type { People } from '../parties/people.ts';
-import type { FileSecret, Machine } from '../sources.ts';
+import type { FileSecret } from '../../../settings/path-facts.ts';
+import type { Machine } from '../sources.ts';
 import type { KeyHistory } from './key-history.ts';
 
 interface Context {

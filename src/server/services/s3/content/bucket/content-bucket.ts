@@ -19,7 +19,7 @@ const GENERATION = /^[0-9a-f]{32}$/;
 
 export type ObjectSettings = Pick<
   ServiceSettings,
-  'objects' | 'objectsEndpoint' | 'objectsRegion' | 'objectsCa' | 'objectsCredentials' | keyof Proxies
+  'objects' | 'objectsEndpoint' | 'objectsCa' | 'objectsCredentials' | keyof Proxies
 >;
 
 /**
@@ -31,7 +31,6 @@ export const contentBucketOf = (settings: ObjectSettings): BucketSettings | unde
     : {
         url: settings.objects,
         endpoint: settings.objectsEndpoint,
-        region: settings.objectsRegion,
         ca: settings.objectsCa,
         credentials: settings.objectsCredentials,
         proxies: proxiesIn(settings),

@@ -1,14 +1,14 @@
 /**
- * Defines the setting `witnesses`, which lists the independent services that cosign the audit log's
+ * Declares the setting `witnesses`, which lists the independent services that cosign the audit log's
  * checkpoints (signed hashes of the log). It applies to a server without multi-party approval. See
  * docs/audit/verifying-the-audit-log.md.
  */
-import { messageOf } from '../../base/errors.ts';
-import { checkWitnesses, type Witness } from '../../verify/log/witnesses.ts';
-import { hasMore, unsafeIf } from './outdated.ts';
-import { list, type Parser } from './parsers.ts';
-import { NotAllowed } from './problems.ts';
-import { row } from './row.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { checkWitnesses, type Witness } from '../../../verify/log/witnesses.ts';
+import { hasMore } from '../outdated.ts';
+import { list, type Parser } from '../parsers.ts';
+import { NotAllowed } from '../problems.ts';
+import { setting } from '../row.ts';
 
 const ALLOWED =
   'for each witness its verifier key, a space and its URL, as a YAML list or separated by commas';
@@ -27,7 +27,8 @@ const witnesses: Parser<readonly Witness[]> = (raw) => {
   return all;
 };
 
-export const witnessesRow = row('witnesses', {
+export const witnessRows = {
+  witnesses: setting({
   takes: '<list>',
   description:
     'the witnesses that cosign audit log checkpoints, each as `KEY URL`; see docs/audit/verifying-the-audit-log.md',
@@ -38,5 +39,6 @@ export const witnessesRow = row('witnesses', {
   needsApproval: false,
   isShared: true,
   // A restore from older settings is unsafe if they lack one of the current witnesses.
-  ifOutdated: unsafeIf((saved, present) => hasMore(present, saved)),
-});
+  ifOutdated: { unsafeIf: (saved, present) => hasMore(present, saved) },
+  }),
+};

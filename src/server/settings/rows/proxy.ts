@@ -1,11 +1,11 @@
 /**
- * Defines the settings of the forward proxy for the server's outgoing requests: to buckets, to OIDC issuers,
- * and to witnesses (the services that cosign the audit log). Each `row` is one setting.
+ * Declares the settings of the forward proxy for the server's outgoing requests: to buckets, to OIDC issuers,
+ * and to witnesses (the services that cosign the audit log).
  */
-import { PROXY_URL_FORM, parseProxyUrl } from '../../base/net/proxy.ts';
-import { list, type Parser } from './parsers.ts';
-import { NotAllowed } from './problems.ts';
-import { row, type SettingRow } from './row.ts';
+import { PROXY_URL_FORM, parseProxyUrl } from '../../../base/net/proxy.ts';
+import { list, type Parser } from '../parsers.ts';
+import { NotAllowed } from '../problems.ts';
+import { setting } from '../row.ts';
 
 const proxyUrl: Parser<string | null> = (raw) => {
   if (raw === '') return null;
@@ -29,8 +29,8 @@ const facts = {
   ifOutdated: 'fails',
 } as const;
 
-export const proxyRows: readonly SettingRow[] = [
-  row('httpsProxy', {
+export const proxyRows = {
+  httpsProxy: setting({
     ...facts,
     takes: '<url>',
     description:
@@ -38,7 +38,7 @@ export const proxyRows: readonly SettingRow[] = [
     parse: proxyUrl,
     isSecret: true,
   }),
-  row('httpProxy', {
+  httpProxy: setting({
     ...facts,
     takes: '<url>',
     description: 'the proxy for outgoing plain HTTP requests',
@@ -47,10 +47,10 @@ export const proxyRows: readonly SettingRow[] = [
   }),
   // This setting is not called noProxy, because the command line would read `--no-proxy` as the negation of a
   // flag.
-  row('proxyBypass', {
+  proxyBypass: setting({
     ...facts,
     takes: '<hosts>',
     description: 'the domains, addresses and networks that are reached without the proxy, as in NO_PROXY',
     parse: hosts,
   }),
-];
+};

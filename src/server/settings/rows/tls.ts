@@ -1,12 +1,14 @@
-/**
- * Defines the settings of the API's TLS certificate, one `row` each. They need no multi-party approval, and
- * can differ between nodes. Restoring the server with outdated values is unsafe.
- */
-import { oneOf, optionalPath } from './parsers.ts';
-import { row, type SettingRow } from './row.ts';
+/** Declares the settings of the API's TLS certificate. */
+import { oneOf } from '../parsers.ts';
+import { file, setting } from '../row.ts';
 
-export const tlsRows: readonly SettingRow[] = [
-  row('tls', {
+/** What an attacker gains from the private key of a TLS certificate. */
+export const TLS_KEY = {
+  harmless: 'It opens nothing stored or recorded. To impersonate the server, a client must call the thief.',
+};
+
+export const tlsRows = {
+  tls: setting({
     takes: '<off|auto>',
     description:
       'set to auto to serve HTTPS with a CA that the server creates in its data folder, for trials and private networks',
@@ -16,24 +18,22 @@ export const tlsRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  row('tlsCert', {
-    takes: '<file>',
+  tlsCert: file({
     description: 'the TLS certificate and its chain (PEM); it is reloaded when the file changes',
-    default: '',
-    defaultText: 'none',
-    parse: optionalPath,
+access: 'read',
+secret: 'public',
+isInRecoveryFolder: true,
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  row('tlsKey', {
-    takes: '<file>',
+  tlsKey: file({
     description: 'the private key of the TLS certificate (PEM)',
-    default: '',
-    defaultText: 'none',
-    parse: optionalPath,
+access: 'read',
+secret: TLS_KEY,
+isInRecoveryFolder: true,
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-];
+};
