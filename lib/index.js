@@ -17,7 +17,9 @@ const LOG_TAIL = 4000;
 export async function start({ init, args = [], ...others } = {}) {
   const [unknown] = Object.keys(others);
   if (unknown !== undefined)
-    throw new TypeError(`"${unknown}" is not an option of start, which has init and args. Give settings in args.`);
+    throw new TypeError(
+      `"${unknown}" is not an option of start, which has init and args. Give settings in args.`,
+    );
   const flags = [...SERVE, ...(init === undefined ? [] : ['--init', pathOf(init)]), ...args];
   // The variables and the lockholm.yaml of a project may name real storage, which a test server must not touch.
   const env = Object.fromEntries(

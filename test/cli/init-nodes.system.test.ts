@@ -21,6 +21,7 @@ import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { shellBlocks } from '../support/documents.ts';
 import { startKeyHost } from '../support/key-host.ts';
+import { machinesFlag } from '../support/machines-setting.ts';
 import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 
@@ -107,7 +108,7 @@ test('nodes that share a key host get no seal', async (t) => {
   const database = (await postgres.createDatabase()).replace(`:${POSTGRES_PASSWORD}`, '');
   mkdirSync(at('key-disk'));
   copyFileSync(host.keyFile, at('key-disk/key'));
-  const keyHost = ['--key-host', host.address, '--key-host-key', 'key-disk/key'];
+  const keyHost = machinesFlag({ kind: 'key-host', address: host.address, key: at('key-disk/key') });
   const own = ['--store', database, ...newBuckets(), ...keyHost];
   assert.match(await init(0, 'third', ...answers, ...own), /the pre-shared key and the other files/);
   mkdirSync(at('fourth'));

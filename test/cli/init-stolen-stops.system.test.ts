@@ -15,6 +15,7 @@ import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { startKeyHost } from '../support/key-host.ts';
+import { machinesFlag } from '../support/machines-setting.ts';
 import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 
@@ -109,7 +110,8 @@ test('with a key host, the restore stops for the permit, and lists the pre-share
   t.after(() => host.stop());
   mkdirSync(at('key-disk'));
   cpSync(host.keyFile, at('key-disk/key'));
-  await run(`${INIT} --key-host ${host.address} --key-host-key key-disk/key`);
+  const machines = machinesFlag({ kind: 'key-host', address: host.address, key: at('key-disk/key') });
+  await run(`${INIT} ${machines.join(' ')}`);
   loseServer();
 
   const stopped = await restoreUntilRotation();

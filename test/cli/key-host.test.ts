@@ -27,7 +27,7 @@ function register(program: Command): void {
   registerMove(program, settingsFor);
 }
 const setUp = (t: TestContext) => scriptServer(t, register);
-const OF_KEY_HOST = 'key-host-allow: 192.0.2.1\nlisten: 127.0.0.1:0\n';
+const OF_KEY_HOST = 'as: key-host\nmachines: [{kind: server, allow: [192.0.2.1]}]\nlisten: 127.0.0.1:0\n';
 const CREATE = ['init', '--as', 'key-host', '--folder', 'host', '--listen', '127.0.0.1:0', '--server'];
 const RESTORE = ['init', '--restore', 'safe', '--folder', 'host'];
 
@@ -52,7 +52,7 @@ test('seal move needs the settings of a server that has no key host yet', async 
   const { run, write } = setUp(t);
   const move = () => run('move', '--key-host', '127.0.0.1:1', '--key-host-key', 'key', '--yes');
   assertRefused(await move(), /Name the server’s configuration file with --config/, 2);
-  write('lockholm.yaml', 'key-host: 127.0.0.1:2\nkey-host-key: key\n');
+  write('lockholm.yaml', 'machines: [{kind: key-host, address: 127.0.0.1:2, key: key}]\n');
   assertRefused(await move(), /names a key host already/, 2);
 });
 
@@ -127,7 +127,10 @@ test('the restore of a server with a key host takes no share, and a dry run show
   const key = write('disk/key-host-key', `${'a'.repeat(64)}\n`);
   write('backup/point', '');
   const places = `data: ${home}/data\nbackup: ${home}/backup\nlisten: 127.0.0.1:0\nadmin-listen: 127.0.0.1:0`;
-  write(`safe/${SETTINGS_COPY}`, `${places}\nkey-host: 127.0.0.1:1\nkey-host-key: ${key}\n`);
+  write(
+    `safe/${SETTINGS_COPY}`,
+    `${places}\nmachines: [{kind: key-host, address: 127.0.0.1:1, key: ${key}}]\n`,
+  );
   assertRefused(await run(...RESTORE, '--share', write('ana.key', '')), /must not see a share/, 2);
   const { code, stdout, stderr } = await run(...RESTORE, '--dry-run');
   assert.equal(code, 0, stderr);

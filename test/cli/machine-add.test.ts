@@ -12,7 +12,7 @@ import { JsonLog } from '../../src/base/log.ts';
 import { registerSet } from '../../src/cli/commands/admin/set.ts';
 import { registerAdd } from '../../src/cli/commands/machine/add.ts';
 import { registerCode } from '../../src/cli/commands/machine/code.ts';
-import { loadSettingsFile } from '../../src/cli/installation/machine-settings.ts';
+import { changeOfKeyHost, loadSettingsFile } from '../../src/cli/installation/machine-settings.ts';
 import { createCode } from '../../src/keys/hosts/enrollment.ts';
 import {
   HSM_HOST,
@@ -59,8 +59,11 @@ async function setUp(t: TestContext, text: string) {
   return { cwd, key, address, run, newCode, register, written: () => readFileSync(config, 'utf8') };
 }
 
-test('add stores the key privately, converts former settings, and can be repeated', async (t) => {
-  const { key, address, run, newCode, written } = await setUp(t, '# mine\nlog-level: warn\nkey-host: k:1\n');
+test('add stores the key privately, keeps the other machines, and can be repeated', async (t) => {
+  const { key, address, run, newCode, written } = await setUp(
+    t,
+    '# mine\nlog-level: warn\nmachines: [{kind: key-host, address: k:1, key: k}]\n',
+  );
   const code = await newCode();
   assert.equal((await run('add', code, '--zones', 'us-east-1a')).code, 0);
   const text = written();
@@ -82,7 +85,10 @@ test('add stores the key privately, converts former settings, and can be repeate
 });
 
 test('a machine at a known address keeps its entry, and gets its key at the same path', async (t) => {
-  const { cwd, key, run, newCode, written } = await setUp(t, 'hsm-host: ADDRESS\nhsm-host-key: old\n');
+  const { cwd, key, run, newCode, written } = await setUp(
+    t,
+    'machines: [{kind: hsm-host, address: ADDRESS, key: old, exclusive: true}]\n',
+  );
   const before = written();
   assert.deepEqual([(await run('add', await newCode())).code, written()], [0, before]);
   assert.deepEqual(await readPresharedKey(join(cwd, 'old')), key);
@@ -120,7 +126,7 @@ test('a server reaches its approved volume host, also after it has admitted one 
     attempt = Promise.withResolvers();
     const settings = {
       ...loadSettingsFile(join(cwd, 'lockholm.yaml')),
-      volumeHost: listenAddress(address, '/'),
+      volumeHost: listenAddress(address),
     };
     const log = new JsonLog('warn', (line) => line.includes('not-reached') && attempt.resolve(line));
     const link = remoteVolumeHost(settings, rows, undefined, { log, clock: Date }) ?? assert.fail();
@@ -207,11 +213,13 @@ test('init and seal move take the code from standard input too', async (t) => {
   assert.match(moved.stderr, /Give the code of a key host/);
 });
 
-test('admin set puts a former setting into the list, or refuses it', async (t) => {
-  const { run, written } = await setUp(t, 'machines: [{kind: key-host, address: k:1, key: /k}]\n');
-  assert.equal((await run('set', 'key-host=k:2')).code, 0);
-  assert.equal((await run('set', 'volume-host-key=/v')).code, 2);
-  assert.deepEqual(parse(written()), { machines: [{ kind: 'key-host', address: 'k:2', key: '/k' }] });
+test('the change that doctor suggests for a key host keeps the other machines', async (t) => {
+  const hsmHost = { kind: 'hsm-host', address: 'h:1', key: '/h' };
+  const keyHost = { kind: 'key-host', address: 'k:1', key: '/k' };
+  const { cwd, run, written } = await setUp(t, `machines: ${JSON.stringify([keyHost, hsmHost])}\n`);
+  const change = changeOfKeyHost(loadSettingsFile(join(cwd, 'lockholm.yaml')), { address: 'k:2' });
+  assert.equal((await run('set', change)).code, 0);
+  assert.deepEqual(parse(written()), { machines: [{ ...keyHost, address: 'k:2' }, hsmHost] });
 });
 
 test('settings in the data folder of a server with a key host in machines are not obeyed', async (t) => {

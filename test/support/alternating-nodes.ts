@@ -12,6 +12,7 @@ import { pipeline } from 'node:stream';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import { configSection, credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
 import { startHsmMachine, withHsmsAt } from './hsm-machine.ts';
+import { joinMachinesFlags, machinesFlag } from './machines-setting.ts';
 import { createRootKey, STORE_SIZE } from './nodes.ts';
 import { createDatabase } from './postgres.ts';
 import { objectFlags, type ServerOptions, startProcess, type TestServer } from './server.ts';
@@ -69,7 +70,12 @@ export async function startAlternatingNodes(url: string, options: ServerOptions)
     .map((flag) => `${flag}=127.0.0.1:0`);
   const start = async (data: string, more: readonly string[]) =>
     starting.adopt(
-      await startProcess({ ...options, data, listen: '127.0.0.1:0', args: [...common, ...more] }),
+      await startProcess({
+        ...options,
+        data,
+        listen: '127.0.0.1:0',
+        args: joinMachinesFlags([...common, ...more]),
+      }),
       async (node) => void (await node.stop()),
     );
   const starts = [start(data, []), start(join(folder, 'second'), ownPorts)] as const;
@@ -108,10 +114,7 @@ async function startHosts(deployment: Deployment) {
   const key = join(folder, 'volumes', 'volume-host-key');
   const flags = before?.flags ?? [
     ...withHsmsAt(hsms),
-    '--volume-host',
-    volumes.address,
-    '--volume-host-key',
-    key,
+    ...machinesFlag({ kind: 'volume-host', address: volumes.address, key }),
   ];
   deployment.hosts = { hsms: hsms.address, volumes: volumes.address, flags };
   return {

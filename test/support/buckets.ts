@@ -55,7 +55,6 @@ async function useStore(endpoint: string, file: string, stop: () => Promise<unkn
     newPrefix: () => ({
       url: `s3://${BUCKET}/${randomUUID()}`,
       endpoint,
-      region: REGION,
       proxies: NO_PROXIES,
       ca: null,
       credentials: file,

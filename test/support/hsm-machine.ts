@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { lockholmMain, programEnvironment } from './environment.ts';
 import { reservePorts } from './free-address.ts';
+import { machinesFlag } from './machines-setting.ts';
 
 export interface HsmMachine {
   /** HOST:PORT */
@@ -73,6 +74,6 @@ export async function spawnHsmMachine(
 
 /** Flags of `lockholm serve` that use the HSMs there. */
 export const withHsmsAt = ({ address, keyFile, hsmPort }: HsmMachine): readonly string[] => [
-  ...['--hsm-host', address, '--hsm-host-key', keyFile],
+  ...machinesFlag({ kind: 'hsm-host', address, key: keyFile, exclusive: true }),
   ...['--hsm-port', String(hsmPort)],
 ];

@@ -5,6 +5,7 @@ import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { lockholmMain, programEnvironment } from './environment.ts';
+import { machinesFlag } from './machines-setting.ts';
 
 export interface TestKeyHost {
   /** `host:port`. */
@@ -75,7 +76,7 @@ export async function startKeyHost(options: KeyHostOptions = {}): Promise<TestKe
     data,
     keyFile,
     keyCopy,
-    serverArgs: ['--key-host', address, '--key-host-key', keyCopy],
+    serverArgs: machinesFlag({ kind: 'key-host', address, key: keyCopy }),
     pid: child.pid ?? 0,
     logged: () => log,
     kill: () => end('SIGKILL'),

@@ -166,7 +166,6 @@ test('a bucket is pulled with rclone, and its encrypted files are verified and r
   const bucket = {
     url: 's3://files/backup',
     endpoint,
-    region: 'us-east-1',
     proxies: NO_PROXIES,
     ca: null,
     credentials: credentialsFile,

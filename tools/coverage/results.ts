@@ -21,6 +21,7 @@ const UNMEASURED = [
   'test/architecture/*',
   'test/system/platforms/*',
   'test/system/docs/new-service.system.test.ts',
+  'test/system/docs/recipes.system.test.ts',
 ];
 
 /** Returns the files of both tiers. */

@@ -40,8 +40,14 @@ export async function startProviderWithOwnHsms(folder: string): Promise<Server> 
     { fact: 'provider', party: 'the customer', host: 'localhost' },
   ];
   const settings = {
-    'hsm-host': await startHsmHost(hsms),
-    'hsm-host-key': join(hsms, 'hsm-host-key'),
+    machines: [
+      {
+        kind: 'hsm-host',
+        address: await startHsmHost(hsms),
+        key: join(hsms, 'hsm-host-key'),
+        exclusive: true,
+      },
+    ],
     'hsm-port': await freePort(),
   };
   return serve(await withSettings(folder, 'second', facts, settings));

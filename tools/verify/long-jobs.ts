@@ -15,6 +15,7 @@ const LONG_FILES = [
   'test/server/platform/bucket/objects.system.test.ts',
   'test/system/docs/install.system.test.ts',
   'test/system/docs/new-service.system.test.ts',
+  'test/system/docs/recipes.system.test.ts',
   'test/system/events/events.system.test.ts',
   'test/system/examples/terraform.system.test.ts',
   'test/system/fixtures/0.6.0.system.test.ts',

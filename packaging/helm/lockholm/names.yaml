@@ -38,6 +38,7 @@ values:
   - tolerations
 settings:
   - data
+  - hsm-files
   - as
   - machines
   - store
@@ -58,8 +59,6 @@ settings:
   - xks-client-ca
   - xks-client-name
   - volume-listen
-  - volume-host
-  - volume-host-key
   - dev
   - dev-open
   - init
@@ -73,9 +72,6 @@ settings:
   - seal-command
   - seal-pkcs11
   - recovery-folder
-  - key-host
-  - key-host-key
-  - key-host-allow
   - sandbox
   - regions
   - log-level
@@ -86,7 +82,6 @@ settings:
   - domain-key-rotation-days
   - objects
   - objects-endpoint
-  - objects-region
   - objects-ca
   - objects-credentials
   - objects-grace-days
@@ -94,7 +89,6 @@ settings:
   - abandoned-upload-days
   - backup
   - backup-endpoint
-  - backup-region
   - backup-ca
   - backup-credentials
   - backup-days
@@ -127,16 +121,6 @@ settings:
   - xks-allow-list
   - hsm-network
   - hsm-port
-  - hsm-files
-  - hsm-host
-  - hsm-host-key
-  - hsm-hosts
   - hsm-allow-list
   - devices
   - facts
-  - journal-budget
-  - journal-retention-days
-  - lone-snapshots
-  - console-oidc-issuer
-  - console-oidc-client
-  - console-oidc-role

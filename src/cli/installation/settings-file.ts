@@ -106,9 +106,9 @@ function apiProcessFolders(base: string, settings: Readonly<Record<string, unkno
   if (!settings.seal && !settings.machines) return [];
   const withDefault: typeof settings = { ...settings, data: settings.data ?? 'data' };
   const written = writtenRows.filter(({ paths }) => paths.isWrittenByApiProcess);
-  return written.map(({ key }) => withDefault[key]).flatMap((path) =>
-    typeof path === 'string' && path !== '' ? realPathOf(resolve(base, path)) : [],
-  );
+  return written
+    .map(({ key }) => withDefault[key])
+    .flatMap((path) => (typeof path === 'string' && path !== '' ? realPathOf(resolve(base, path)) : []));
 }
 
 /**

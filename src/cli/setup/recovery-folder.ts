@@ -81,6 +81,8 @@ export function recoveryFiles(settings: Settings): readonly NamedFile[] {
   return settingRows.flatMap(({ name, paths }) =>
     paths
       .recoveryFiles(settings[name], settings)
-      .map(({ path, copy }) => (copy === undefined ? { copy: kebabCase(name), path, setting: name } : { copy, path })),
+      .map(({ path, copy }) =>
+        copy === undefined ? { copy: kebabCase(name), path, setting: name } : { copy, path },
+      ),
   );
 }

@@ -14,8 +14,8 @@ import { outsideTerm } from '../platform/database/leader.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import { enrollVolumeHost, recordHostKey } from '../services/ec2/index.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
-import type { Settings } from '../settings/settings.ts';
 import type { HsmHostSetting } from '../settings/rows/machines.ts';
+import type { Settings } from '../settings/settings.ts';
 import type { Hosts, JoinedApiProcess } from './stages.ts';
 
 /** Combines the local and the remote HSM hosts. `local` are the clients for the hosts on this machine. */

@@ -23,12 +23,7 @@ export function backupSettingProblems({
  * Returns the connection settings of the backup repository's bucket, or undefined if it is not in a bucket.
  */
 export function backupBucket(settings: Settings): BucketSettings | undefined {
-  const {
-    backup: url,
-    backupEndpoint: endpoint,
-    backupCa: ca,
-    backupCredentials: credentials,
-  } = settings;
+  const { backup: url, backupEndpoint: endpoint, backupCa: ca, backupCredentials: credentials } = settings;
   return url !== null && endpoint !== null && isBucketUrl(url)
     ? { url, endpoint, ca, credentials, proxies: proxiesIn(settings) }
     : undefined;

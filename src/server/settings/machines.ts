@@ -4,7 +4,18 @@
  */
 import { parseRegion } from '../../base/ids.ts';
 import type { KindName } from '../platform/machines/names.ts';
-import { accountId, flag, listenAddress, type MemberParser, networks, type Parser, type PathParser, path, records, text } from './parsers.ts';
+import {
+  accountId,
+  flag,
+  listenAddress,
+  type MemberParser,
+  networks,
+  type Parser,
+  type PathParser,
+  path,
+  records,
+  text,
+} from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { type HsmHostSetting, roles } from './rows/machines.ts';
 import type { Settings } from './table.ts';
@@ -135,4 +146,3 @@ export const expandMachines =
     const hsmHosts = entries.flatMap((entry) => entry.hsmHosts ?? []);
     return Object.assign({}, ...entries, hsmHosts.length > 0 && { hsmHosts });
   };
-

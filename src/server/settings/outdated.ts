@@ -14,15 +14,20 @@
 export type Consequence = 'fails' | 'unsafe' | 'harmless';
 
 /**
- * A fixed consequence, or a test of the saved value and the current value, which is called only if they
- * differ. If the test holds, a restore is unsafe, and otherwise the difference is harmless.
+ * A fixed consequence, or the case in which a restore is unsafe: one saved value, or a test of the saved value
+ * and the current value. Any other difference is harmless. The test is called only if the values differ.
  */
-export type IfOutdated<T> = Consequence | { unsafeIf(saved: T, present: T): boolean };
+export type IfOutdated<T> =
+  | Consequence
+  | { readonly unsafeValue: T }
+  | { unsafeIf(saved: T, present: T): boolean };
 
 /** Returns the consequence of restoring with `saved`, which differs from `present`. */
 export function consequenceOf<T>(ifOutdated: IfOutdated<T>, saved: T, present: T): Consequence {
   if (typeof ifOutdated === 'string') return ifOutdated;
-  return ifOutdated.unsafeIf(saved, present) ? 'unsafe' : 'harmless';
+  const isUnsafe =
+    'unsafeValue' in ifOutdated ? ifOutdated.unsafeValue === saved : ifOutdated.unsafeIf(saved, present);
+  return isUnsafe ? 'unsafe' : 'harmless';
 }
 
 /** Whether the saved number of days expires something sooner than the current number. 0 means never. */

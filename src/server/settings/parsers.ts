@@ -55,7 +55,8 @@ export const optional =
 export const path: PathParser<string> = (raw, folder) => resolve(folder, text(raw, 'a path'));
 
 /** Like `path`, but returns null for an empty string. */
-export const optionalPath: PathParser<string | null> = (raw, folder) => (raw === '' ? null : path(raw, folder));
+export const optionalPath: PathParser<string | null> = (raw, folder) =>
+  raw === '' ? null : path(raw, folder);
 
 /**
  * Reads the file that lists the hardware HSMs. The file's content becomes the setting's value. An empty

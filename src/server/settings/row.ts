@@ -69,7 +69,9 @@ export type ValueOf<Declared> =
   Declared extends Setting<infer T> ? T : Declared extends Part<infer T> ? T : never;
 
 /** Declares a setting that names no path. */
-export const setting = <T>(declared: { readonly parse: Parser<T> } & Syntax & Changes<NoInfer<T>>): Setting<T> => ({
+export const setting = <T>(
+  declared: { readonly parse: Parser<T> } & Syntax & Changes<NoInfer<T>>,
+): Setting<T> => ({
   defaultText: String(declared.default),
   ...declared,
   isPart: false,
@@ -149,7 +151,11 @@ export function folder(declared: OnePath & FolderFacts): Setting<string | null> 
 type DeclaredPart<T> = Pick<Part<T>, 'initial'> & Changes<T>;
 
 /** Declares a part of `machines` that names no path. */
-export const part = <T>(declared: DeclaredPart<T>): Part<T> => ({ ...declared, isPart: true, paths: NO_PATHS });
+export const part = <T>(declared: DeclaredPart<T>): Part<T> => ({
+  ...declared,
+  isPart: true,
+  paths: NO_PATHS,
+});
 
 /** Declares a part of `machines` that names paths. */
 export const partWithPaths = <T>(declared: DeclaredPart<T> & DeclaredPaths<T>): Part<T> => ({
@@ -174,7 +180,8 @@ export interface Named<Name extends string> {
 }
 
 /** Converts the name of a member of `Settings` to the form that YAML and flags use. */
-export const kebabCase = (name: string): string => name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+export const kebabCase = (name: string): string =>
+  name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 
 export function withNames<Name extends string, Declared extends { readonly isPart: boolean }>(
   name: Name,
@@ -182,5 +189,11 @@ export function withNames<Name extends string, Declared extends { readonly isPar
 ): Named<Name> & Declared {
   const key = declared.isPart ? `machines.${kebabCase(name)}` : kebabCase(name);
   const writtenAs = declared.isPart ? 'machines' : key;
-  return { ...declared, name, key, writtenAs, env: `LOCKHOLM_${writtenAs.toUpperCase().replaceAll('-', '_')}` };
+  return {
+    ...declared,
+    name,
+    key,
+    writtenAs,
+    env: `LOCKHOLM_${writtenAs.toUpperCase().replaceAll('-', '_')}`,
+  };
 }

@@ -22,7 +22,9 @@ export const TRUST_VARIABLES = {
 export function apiProcessNeeds(settings: Settings): readonly Need[] {
   const named = (setting: string) => (place: Place) => ({ ...place, setting });
   return [
-    ...settingRows.flatMap(({ name, writtenAs, paths }) => paths.access(settings[name], settings).map(named(writtenAs))),
+    ...settingRows.flatMap(({ name, writtenAs, paths }) =>
+      paths.access(settings[name], settings).map(named(writtenAs)),
+    ),
     ...Object.entries(TRUST_VARIABLES).flatMap(([name, access]) => {
       const path = process.env[name];
       return places(access, [path && resolve(path)]).map(named(name));

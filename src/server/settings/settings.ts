@@ -4,6 +4,7 @@
  * data, because the API process gets it as JSON.
  */
 
+import { resolve } from 'node:path';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { backupSettingProblems } from './backup.ts';
 import { consoleProblems, widestHost } from './console.ts';
@@ -80,10 +81,14 @@ function readValues(sources: SettingSources, problems: string[]): Record<string,
   // that depends on it.
   const data = () => String(values.data ?? cwd);
   for (const row of settingRows) {
-    if (row.isPart) values[row.name] = row.initial(data());
+    if (row.isPart) values[row.name] = row.initial(resolve(cwd, data()));
     else {
       const inputs = givenInputs(row, sources, inFile);
-      values[row.name] = parseFirst(row, inputs.some(Boolean) ? inputs : [byDefault(row, data(), cwd)], problems);
+      values[row.name] = parseFirst(
+        row,
+        inputs.some(Boolean) ? inputs : [byDefault(row, data(), cwd)],
+        problems,
+      );
     }
   }
   const as = (values.as ?? 'server') as Settings['as'];

@@ -89,9 +89,7 @@ export class SharedSettings {
       if (stored === undefined) return;
       this.#stored = stored;
       const known = shared.filter(({ key }) => key !== ROOTS && key in stored.value);
-      this.#live.share(
-        Object.fromEntries(known.map(({ key, name }) => [name, stored.value[key]])),
-      );
+      this.#live.share(Object.fromEntries(known.map(({ key, name }) => [name, stored.value[key]])));
     });
   }
 
@@ -107,10 +105,7 @@ export class SharedSettings {
   #own(): JsonObject {
     // A node without `store-size` must not clear the value that other nodes have set.
     const own = { ...this.#live.own, storeSize: this.#live.own.storeSize || undefined };
-    const values = shared.map(({ key, name }) => [
-      key,
-      key === ROOTS ? this.#ownRoots : own[name],
-    ]);
+    const values = shared.map(({ key, name }) => [key, key === ROOTS ? this.#ownRoots : own[name]]);
     // Drop undefined members, as storing does, so that the result can be compared with the stored row.
     return JSON.parse(JSON.stringify(Object.fromEntries(values)));
   }

@@ -13,9 +13,33 @@ import { findHsmHome, hsmHomeProbes } from '../../keys/hsm-host/home.ts';
 import { volumeFolders } from '../../keys/volume-host/layout.ts';
 import { declaredFacts } from './facts.ts';
 import { hasMore, isSooner } from './outdated.ts';
-import { devices, flag, hostNames, httpsOrigin, integer, listenAddress, loopbackNetwork, networks, oneOf, optional, optionalPath, path, regions, size } from './parsers.ts';
+import {
+  devices,
+  flag,
+  hostNames,
+  httpsOrigin,
+  integer,
+  listenAddress,
+  loopbackNetwork,
+  networks,
+  oneOf,
+  optional,
+  optionalPath,
+  path,
+  regions,
+  size,
+} from './parsers.ts';
 import type { StorageSettings } from './path-facts.ts';
-import { file, type Named, type Part, type Setting, setting, type ValueOf, withNames, withPaths } from './row.ts';
+import {
+  file,
+  type Named,
+  type Part,
+  type Setting,
+  setting,
+  type ValueOf,
+  withNames,
+  withPaths,
+} from './row.ts';
 import { backupRows } from './rows/backup.ts';
 import { consoleRows } from './rows/console.ts';
 import { issuerRows } from './rows/issuers.ts';
@@ -54,10 +78,10 @@ const declarations = {
       'the data folder, created at the first start; :memory: uses a temporary folder that is removed at shutdown',
     default: './data',
     parse: (raw, base) => (raw === IN_MEMORY ? IN_MEMORY : path(raw, base)),
-access: { write: (_, settings) => dataFolders(settings).map((each) => each.folder) },
-monitored: (_, settings) => dataFolders(settings),
-secret: 'collected',
-recoveryFiles: 'none',
+    access: { write: (_, settings) => dataFolders(settings).map((each) => each.folder) },
+    monitored: (_, settings) => dataFolders(settings),
+    secret: 'collected',
+    recoveryFiles: 'none',
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
@@ -69,12 +93,12 @@ recoveryFiles: 'none',
     default: '',
     defaultText: '<data>-hsm-files, or else the data folder',
     parse: optionalPath,
-// The custody report also looks for HSM files that a restore has replaced. The API process may list these
-// files, but not read them.
-access: { list: (_, settings) => hsmHomeProbes(settings).map((probe) => dirname(probe)) },
-monitored: (home, settings) => hsmFolders(home ?? findHsmHome(settings)),
-secret: 'collected',
-recoveryFiles: 'none',
+    // The custody report also looks for HSM files that a restore has replaced. The API process may list these
+    // files, but not read them.
+    access: { list: (_, settings) => hsmHomeProbes(settings).map((probe) => dirname(probe)) },
+    monitored: (home, settings) => hsmFolders(home ?? findHsmHome(settings)),
+    secret: 'collected',
+    recoveryFiles: 'none',
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
@@ -158,9 +182,9 @@ recoveryFiles: 'none',
   init: file({
     description:
       'a YAML file, or a folder of YAML files, that lists keys, users, buckets and other resources to create at startup',
-access: 'read',
-secret: 'init-material',
-isInRecoveryFolder: false,
+    access: 'read',
+    secret: 'init-material',
+    isInRecoveryFolder: false,
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
@@ -183,7 +207,7 @@ isInRecoveryFolder: false,
     parse: oneOf(['tls', 'http']),
     needsApproval: false,
     isShared: false,
-    ifOutdated: { unsafeIf: (saved) => saved === 'http' },
+    ifOutdated: { unsafeValue: 'http' },
   }),
   s3OldSignatures: setting({
     takes: '<on|off>',
@@ -192,7 +216,7 @@ isInRecoveryFolder: false,
     parse: oneOf(['on', 'off']),
     needsApproval: false,
     isShared: true,
-    ifOutdated: { unsafeIf: (saved) => saved === 'on' },
+    ifOutdated: { unsafeValue: 'on' },
   }),
   ...tlsRows,
   ...sealRows,
@@ -206,7 +230,7 @@ isInRecoveryFolder: false,
     // read.
     needsApproval: false,
     isShared: false,
-    ifOutdated: { unsafeIf: (saved) => saved === 'off' },
+    ifOutdated: { unsafeValue: 'off' },
   }),
   regions: setting({
     takes: '<names>',
@@ -365,9 +389,9 @@ isInRecoveryFolder: false,
   attestationRoots: file({
     description: 'the root certificates to trust for attestation documents in `Recipient` (PEM)',
     defaultText: "AWS's root for Nitro Enclaves and NitroTPM",
-access: 'read',
-secret: 'public',
-isInRecoveryFolder: true,
+    access: 'read',
+    secret: 'public',
+    isInRecoveryFolder: true,
     needsApproval: true,
     isShared: true,
     ifOutdated: 'unsafe',
@@ -416,11 +440,11 @@ isInRecoveryFolder: true,
     default: '',
     defaultText: 'none',
     parse: devices,
-// Only the supervisor reads the file.
-access: 'none',
-monitored: 'none',
-secret: { harmless: 'It names modules and tokens, but has no PIN.' },
-recoveryFiles: 'none',
+    // Only the supervisor reads the file.
+    access: 'none',
+    monitored: 'none',
+    secret: { harmless: 'It names modules and tokens, but has no PIN.' },
+    recoveryFiles: 'none',
     needsApproval: true,
     isShared: false,
     ifOutdated: 'unsafe',
@@ -436,7 +460,6 @@ recoveryFiles: 'none',
     ifOutdated: 'unsafe',
   }),
 };
-
 
 /** The parsed settings. Paths are absolute, and a setting that is not set is null or an empty list. */
 export type Settings = {

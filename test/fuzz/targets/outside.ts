@@ -20,7 +20,7 @@ import {
 } from '../../../src/server/services/kms/key-stores/external/transport.ts';
 import { IssuerKeys } from '../../../src/server/services/sts/issuer-keys.ts';
 import { WebIdentityVerifier } from '../../../src/server/services/sts/web-identity.ts';
-import { NO_SIGN_IN } from '../../../src/server/settings/sign-in.ts';
+import { NO_SIGN_IN } from '../../support/no-sign-in.ts';
 import { clientError, errorNamed, neverThrows, ofBytes, ofText, type Targets } from '../target.ts';
 
 const NOW = 1_800_000_000;

@@ -211,16 +211,20 @@ test('the key of a peer opens one pair of HSMs, and is not the key of a server',
 });
 
 for (const [hosts, message] of [
-  ['[{address: "a:1"}]', /key of a host must be a path/],
-  ['[{address: "a:1", key: k, zone: [us-east-1a]}]', /a host has no "zone".*zones/],
-  ['[{address: "a:1", key: k, zones: [us-east-1]}]', /zones of a host must be a list of availability zones/],
+  ['[{address: "a:1"}]', /key of a machine must be a path/],
+  ['[{address: "a:1", key: k, zone: [us-east-1a]}]', /a machine has no "zone".*zones/],
+  [
+    '[{address: "a:1", key: k, zones: [us-east-1]}]',
+    /zones of a machine must be a list of availability zones/,
+  ],
   ['[{address: "a:1", key: k, account: 012345678901}]', /12 digits of an account, in quotes/],
   ['[{address: "a:1", key: k}, {address: "b:1", key: k}]', /two hosts for all other zones/],
   ['[{address: "a:1", key: k}, {address: "a:1", key: k, zones: [us-east-1a]}]', /two hosts at a:1/],
 ] as const)
-  test(`hsm-hosts ${hosts} is refused`, () => {
+  test(`the HSM hosts ${hosts} are refused`, () => {
+    const machines = hosts.replaceAll('{', '{kind: hsm-host, ');
     assert.throws(
-      () => loadSettings({ flags: {}, env: { LOCKHOLM_HSM_HOSTS: hosts }, cwd: tmpdir() }),
+      () => loadSettings({ flags: {}, env: { LOCKHOLM_MACHINES: machines }, cwd: tmpdir() }),
       message,
     );
   });

@@ -18,6 +18,7 @@ import { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import { keyInStore } from '../../server/custody/key-in-store.ts';
 import { connectByIdentity, HsmUser, refusedWith, waitFor, ZONES } from '../../support/cloudhsm.ts';
 import { type HsmMachine as Machine, startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
+import { machinesFlag } from '../../support/machines-setting.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
@@ -127,7 +128,7 @@ test('clusters stay on the machine where they were created', async () => {
 
 test('a second server is refused with a reason, and a server without the key does not start', async () => {
   const second = await startServer({
-    args: ['--hsm-host', machine.address, '--hsm-host-key', machine.keyFile],
+    args: machinesFlag({ kind: 'hsm-host', address: machine.address, key: machine.keyFile, exclusive: true }),
   });
   const late = new HsmUser(second);
   try {
@@ -147,7 +148,14 @@ test('a second server is refused with a reason, and a server without the key doe
   }
   assert.match(machine.output(), /stranger-refused/);
   await assert.rejects(
-    startServer({ args: ['--hsm-host', machine.address] }),
+    startServer({
+      args: machinesFlag({
+        kind: 'hsm-host',
+        address: machine.address,
+        key: join(folder.path, 'hsm-host-key'),
+        exclusive: true,
+      }),
+    }),
     /hsm-host-key cannot be read \(ENOENT\)\. To fetch the key again, run `lockholm machine code`/,
   );
 });

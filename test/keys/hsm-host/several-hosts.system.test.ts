@@ -44,6 +44,7 @@ async function startZone(letter: string, listen: string) {
   const zone = `us-east-1${letter}`;
   const { address, keyFile: key } = machine;
   const setting = {
+    kind: 'hsm-host',
     address,
     key,
     zones: [zone],
@@ -60,7 +61,7 @@ const [a, b, c] = await Promise.all([
 ]);
 const server = await startServer({
   args: ['--hsm-port', String(a.machine.hsmPort)],
-  env: { LOCKHOLM_HSM_HOSTS: JSON.stringify([a.setting, b.setting, c.setting]) },
+  env: { LOCKHOLM_MACHINES: JSON.stringify([a.setting, b.setting, c.setting]) },
 });
 const user = new HsmUser(server);
 const kms = new KMS({

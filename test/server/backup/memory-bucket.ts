@@ -36,7 +36,6 @@ export function useMemoryBucket(t: TestContext) {
   const settings = {
     url: 's3://bucket/prefix',
     endpoint: 'http://127.0.0.1:1',
-    region: 'us-east-1',
     proxies: NO_PROXIES,
     ca: null,
     credentials: null,

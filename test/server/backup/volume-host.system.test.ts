@@ -18,6 +18,7 @@ import type { Status } from '../../../src/server/operator/operations/get-status.
 import { anyCaller, element, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians, runApproved } from '../../support/custodians.ts';
+import { machinesFlag } from '../../support/machines-setting.ts';
 import { isTlsRefusal, NbdClient } from '../../support/nbd-client.ts';
 import { sql, startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
@@ -62,7 +63,7 @@ async function startHost(name: string, listen = '127.0.0.1:0') {
   );
   return {
     ...host,
-    args: ['--volume-host', host.address, '--volume-host-key', path(name, 'volume-host-key')],
+    args: machinesFlag({ kind: 'volume-host', address: host.address, key: path(name, 'volume-host-key') }),
   };
 }
 

@@ -32,7 +32,7 @@ export class Operator {
     this.#history.push({
       from: this.#since + this.#history.length,
       event: '',
-      facts: declaredFacts(this.#file.facts, ''),
+      facts: declaredFacts(this.#file.facts),
       host: HOST,
       user: machine.user,
     });

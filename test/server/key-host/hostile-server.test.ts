@@ -313,16 +313,22 @@ test('a moved seal counts as the key host’s from its first rotation there, unt
 test('a server with a key host refuses to be given a seal', () => {
   for (const flags of [{ seal: '/safe/seal' }, { sealCommand: 'true' }])
     assert.throws(
-      () => loadSettings({ flags: { keyHost: 'keys:1', ...flags }, env: {}, cwd: '/' }),
+      () =>
+        loadSettings({
+          flags: { machines: '[{kind: key-host, address: keys:1, key: k}]', ...flags },
+          env: {},
+          cwd: '/',
+        }),
       /key-host cannot be combined with seal/,
     );
 });
 
 test('the sandbox of the API process treats the pre-shared key as it does a seal', () => {
-  const flags = { keyHost: 'keys:1', keyHostKey: '/etc/lockholm/key' };
+  const key = '/etc/lockholm/key';
+  const flags = { machines: `[{kind: key-host, address: keys:1, key: ${key}}]` };
   const { secrets, needs } = apiProcessPlan(loadSettings({ flags, env: {}, cwd: '/' }));
-  assert.ok(secrets.includes(flags.keyHostKey));
-  assert.ok(needs.every(({ path }) => path !== flags.keyHostKey));
+  assert.ok(secrets.includes(key));
+  assert.ok(needs.every(({ path }) => path !== key));
 });
 
 test('a key host has at most 64 sessions', async () => {

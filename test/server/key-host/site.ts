@@ -11,6 +11,7 @@ import { KeyHostClient, type KeyHostOptions } from '../../../src/server/key-host
 import { HostedSeal } from '../../../src/server/key-host/hosted-seal.ts';
 import { KeyHostListener } from '../../../src/server/key-host/listener.ts';
 import { UseRecord } from '../../../src/server/key-host/use-record.ts';
+import { machinesFlag } from '../../support/machines-setting.ts';
 import { createBackoff } from '../../support/polling.ts';
 
 export const LOOPBACK = ['127.0.0.1'];
@@ -67,7 +68,7 @@ export async function startHost(createdOn: 'server' | 'key-host' = 'key-host') {
     key,
     events,
     record,
-    serverArgs: ['--key-host', `127.0.0.1:${address.port}`, '--key-host-key', keyFile],
+    serverArgs: machinesFlag({ kind: 'key-host', address: `127.0.0.1:${address.port}`, key: keyFile }),
     running: () => running,
     client,
     async connect(options: Partial<KeyHostOptions> = {}): Promise<KeyHostClient> {

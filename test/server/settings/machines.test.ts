@@ -1,4 +1,3 @@
-/** The setting `machines` is another way to write the settings of earlier releases, and changes no rule. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -7,34 +6,40 @@ import { settingRows } from '../../../src/server/settings/table.ts';
 import { file, folder, load, problems } from './settings-fixture.ts';
 
 const STORE = 'store: postgres://u@h/a\n';
-const FORMER = `${STORE}key-host: k:1
-key-host-key: k
-volume-host: "[::1]:2"
-volume-host-key: v
-hsm-host: h:3
-hsm-host-key: h
-hsm-hosts: [{address: a:4, key: a, zones: [us-east-1a], account: "000000000007", peer-address: p:5}]
-`;
 const LISTED = `${STORE}machines:
   - {kind: key-host, address: k:1, key: k}
   - {kind: volume-host, address: "[::1]:2", key: v}
   - {kind: hsm-host, address: h:3, key: h, exclusive: true}
   - {kind: hsm-host, address: a:4, key: a, zones: [us-east-1a], account: "000000000007", peer-address: p:5}
 `;
+const OF_KEY_HOST = 'as: key-host\nmachines: [{kind: server, allow: [10.0.0.5], key: k}]';
 const ofText = (text: string, flags = {}, env = {}) => load({ config: file(text), ...flags }, env);
 
-test('both forms give the same settings, on a server and on a key host', () => {
-  assert.deepEqual(ofText(LISTED), ofText(FORMER));
-  assert.deepEqual(
-    ofText('as: key-host\nmachines: [{kind: server, allow: [10.0.0.5], key: k}]'),
-    ofText('key-host-allow: 10.0.0.5\nkey-host-key: k'),
-  );
+test('the entries become members of the settings, on a server and on a key host', () => {
+  assert.partialDeepStrictEqual(ofText(LISTED), {
+    keyHost: { host: 'k', port: 1 },
+    keyHostKey: join(folder, 'k'),
+    volumeHost: { host: '::1', port: 2 },
+    volumeHostKey: join(folder, 'v'),
+    hsmHost: { host: 'h', port: 3 },
+    hsmHostKey: join(folder, 'h'),
+    hsmHosts: [
+      { address: { host: 'a', port: 4 }, key: join(folder, 'a'), peerAddress: { host: 'p', port: 5 } },
+    ],
+  });
+  const { keyHostAllow, keyHostKey } = ofText(OF_KEY_HOST);
+  assert.deepEqual([keyHostAllow, keyHostKey], [['10.0.0.5'], join(folder, 'k')]);
+});
+
+test('a part of the list is not a setting', () => {
+  assert.match(problems(() => ofText('volume-host: v:1')).join(), /"volume-host" is not a setting/);
+  assert.match(problems(() => load({}, { LOCKHOLM_KEY_HOST: 'k:1' })).join(), /is not a setting/);
 });
 
 test('the entries of any settings give the same settings again', () => {
   for (const text of [
-    FORMER,
-    'key-host-allow: 10.0.0.5',
+    LISTED,
+    OF_KEY_HOST,
     'as: volume-host\nmachines: [{kind: server, allow: [10.0.0.0/8], address: v.test}]',
     'as: tenant-hsm-host\nmachines: [{kind: server, profile: shop, zones: [us-east-1a], address: t.test}]',
   ]) {
@@ -44,11 +49,8 @@ test('the entries of any settings give the same settings again', () => {
   }
 });
 
-test('a list replaces all machines of a weaker source, and a former setting replaces one value', () => {
-  const drill = ofText(LISTED, { keyHost: 'other:9' });
-  assert.deepEqual([drill.keyHost, drill.keyHostKey], [{ host: 'other', port: 9 }, join(folder, 'k')]);
-  for (const text of [FORMER, LISTED])
-    assert.deepEqual(machinesIn(ofText(text, {}, { LOCKHOLM_MACHINES: '[]' })), []);
+test('a list replaces all machines of a weaker source', () => {
+  assert.deepEqual(machinesIn(ofText(LISTED, {}, { LOCKHOLM_MACHINES: '[]' })), []);
 });
 
 test('the address of the volume host is only in the member that custodians approve', () => {
@@ -63,10 +65,10 @@ test('the address of the volume host is only in the member that custodians appro
 });
 
 for (const [text, problem] of [
-  ['key-host: k:1\nmachines: [{kind: key-host, address: k:2, key: k}]', /key-host: machines sets this too/],
   ['machines: [{kind: key-host, address: k:1, key: k}, {kind: key-host, address: k:2, key: l}]', /twice/],
   ['machines: [{kind: tenant-hsm-host, address: t:1, key: t}]', /init --as tenant-hsm-host/],
   ['machines: [{kind: server, allow: [10.0.0.5]}]', /needs the setting as/],
+  ['machines: [{kind: key-host, adress: k:1, key: k}]', /no "adress" \(did you mean "address"/],
   ['machines: [{kind: key-host, address: k:1}]', /key of a machine must be a path/],
   ['machines: [{kind: key-host, address: k:1, key: k, zones: []}]', /has only address, key/],
   ['machines: [{kind: hsm-host, address: h:1, key: h, exclusive: true, zones: []}]', /only address and key/],

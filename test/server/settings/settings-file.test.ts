@@ -50,7 +50,7 @@ test('a ./lockholm.yaml that a server’s API process could have written is read
   assert.equal(findIn('volume', { LOCKHOLM_DATA: path('volume') }), FILE);
 
   mkdirSync(path('server'));
-  writeFileSync(path('server', FILE), 'seal: seal/seal\nbackup: backup\nlone-snapshots: ../snapshots');
+  writeFileSync(path('server', FILE), 'seal: seal/seal\nbackup: backup\non-demand-backups: ../snapshots');
   for (const name of ['server/data', 'server/backup/points']) assert.throws(() => findIn(name), refusal);
   assert.equal(findIn('server/other'), FILE);
 

@@ -8,7 +8,8 @@ import { verifierKey } from '../../../src/base/tlog/note.ts';
 import { flag } from '../../../src/server/settings/parsers.ts';
 import { NotAllowed } from '../../../src/server/settings/problems.ts';
 import { freezeSettings, loadSettings, type Settings } from '../../../src/server/settings/settings.ts';
-import { settingRows } from '../../../src/server/settings/table.ts';
+import { settingRows, writtenRows } from '../../../src/server/settings/table.ts';
+import { lockholm } from '../../support/command-line.ts';
 import { file, folder, load, problems } from './settings-fixture.ts';
 
 const witness = (name: string) => `${verifierKey('witness', name, Buffer.alloc(32)).text} https://${name}`;
@@ -42,7 +43,6 @@ test('defaults need no file', () => {
     domainKeyRotationDays: 30,
     objects: null,
     objectsEndpoint: null,
-    objectsRegion: null,
     objectsCa: null,
     objectsCredentials: null,
     objectsGraceDays: 30,
@@ -50,7 +50,6 @@ test('defaults need no file', () => {
     abandonedUploadDays: 7,
     backup: null,
     backupEndpoint: null,
-    backupRegion: null,
     backupCa: null,
     backupCredentials: null,
     backupDays: 7,
@@ -164,7 +163,6 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     domainKeyRotationDays: ['1', '2', '3'],
     objects: ['s3://file', 's3://variable/a', 's3://flag/a/b'],
     objectsEndpoint: ['http://h:1', 'http://h:2', 'https://h'],
-    objectsRegion: ['eu-west-1', 'eu-west-2', 'auto'],
     objectsCa: ['/c/file', '/c/variable', '/c/flag'],
     objectsCredentials: ['/c/file', '/c/variable', '/c/flag'],
     objectsGraceDays: ['1', '2', '3'],
@@ -172,7 +170,6 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     abandonedUploadDays: ['1', '2', '3'],
     backup: ['/a', '/b', '/c'],
     backupEndpoint: ['http://a', 'https://b', 'https://c:9000/'],
-    backupRegion: ['a', 'b', 'c'],
     backupCa: ['/a', '/b', '/c'],
     backupCredentials: ['/a', '/b', '/c'],
     backupDays: ['1', '2', '3'],
@@ -220,17 +217,9 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     signInAccount: ['"111111111111"', '222222222222', '333333333333'],
     signInCa: [certificate(0), certificate(1), certificate(2)],
     volumeListen: ['h:1', 'h:2', 'h:3'],
-    volumeHost: ['h:1', 'h:2', 'h:3'],
-    volumeHostKey: ['/k/file', '/k/variable', '/k/flag'],
-    keyHost: ['h:1', 'h:2', 'h:3'],
-    keyHostKey: ['/k/file', '/k/variable', '/k/flag'],
-    keyHostAllow: ['10.0.0.1', '10.0.0.2', '10.0.0.3'],
     hsmAllowList: ['10.0.0.1', '10.0.0.2', '10.0.0.3'],
     hsmFiles: ['/h/file', '/h/variable', '/h/flag'],
-    hsmHost: ['h:1', 'h:2', 'h:3'],
     devices: [devicesFile('a'), devicesFile('b'), devicesFile('c')],
-    hsmHosts: ['[{address: h:1, key: a}]', '[{address: h:2, key: a}]', '[{address: h:3, key: a}]'],
-    hsmHostKey: ['/k/file', '/k/variable', '/k/flag'],
     facts: [
       '[{fact: sealedmem, host: h1, declared-by: A, declared-at: "2026-01-01"}]',
       '[{fact: sealedmem, host: h2, declared-by: A, declared-at: "2026-01-01"}]',
@@ -243,7 +232,6 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     objectsEndpoint: { objects: 's3://bucket/a', objectsCredentials: '/partner' },
     storePasswordFile: { store: 'postgres://u@h/a' },
     nodes: { store: 'postgres://u@h/a' },
-    volumeHost: { store: 'postgres://u@h/a' },
     tlsCert: { tlsKey: '/partner' },
     tlsKey: { tlsCert: '/partner' },
     xksTlsCert: { xksTlsKey: '/partner' },
@@ -262,7 +250,9 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     'backupOutage',
     'sandbox',
   ];
-  for (const { name, key, env, takes } of settingRows.filter((row) => !withTwoValues.includes(row.name))) {
+  for (const row of settingRows) {
+    if (row.isPart || withTwoValues.includes(row.name)) continue;
+    const { name, key, env, takes } = row;
     const [inFile, inVariable, inFlag] = values[name] ?? assert.fail(`${name} is not tested`);
     const config = { config: file(`${key}: ${inFile}\n`), ...partners[name] };
     const parsed = (run: () => Settings) => JSON.stringify(run()[name]);
@@ -279,7 +269,7 @@ test('a flag overrides a variable, which overrides the file, for every setting',
 });
 
 test('every setting but the declared facts has a flag', () => {
-  const without = settingRows.filter(({ takes }) => takes === undefined).map(({ name }) => name);
+  const without = writtenRows.filter(({ takes }) => takes === undefined).map(({ name }) => name);
   assert.deepEqual(without, ['facts']);
 });
 
@@ -349,6 +339,32 @@ test('unknown names are refused with their location and the closest match', () =
   );
 });
 
+test('the variables that Kubernetes and Docker add are not mistaken for settings', () => {
+  const injected = {
+    LOCKHOLM_SERVICE_HOST: '10.0.0.11',
+    LOCKHOLM_SERVICE_PORT: '4566',
+    LOCKHOLM_SERVICE_PORT_API: '4566',
+    LOCKHOLM_PORT: 'tcp://10.0.0.11:4566',
+    LOCKHOLM_PORT_4566_TCP: 'tcp://10.0.0.11:4566',
+    LOCKHOLM_PORT_4566_TCP_ADDR: '10.0.0.11',
+    LOCKHOLM_ADMIN_SERVICE_HOST: '10.0.0.12',
+    LOCKHOLM_ADMIN_PORT: 'tcp://10.0.0.12:9466',
+    LOCKHOLM_NAME: '/shop/lockholm',
+    LOCKHOLM_ENV_LOCKHOLM_DATA: '/data',
+  };
+  assert.deepEqual(load({}, injected), load());
+  for (const name of ['LOCKHOLM_PORT', 'LOCKHOLM_ADMIN_PORT', 'LOCKHOLM_NAME'])
+    assert.match(problems(() => load({}, { [name]: '4566' })).join(), /is not a setting/, name);
+});
+
+test('serve and init suggest the nearest flag, even one that their help leaves out', async () => {
+  for (const command of ['serve', 'init']) {
+    const { code, stderr } = await lockholm([command, '--key-qouta=5'], { cwd: folder });
+    assert.equal(code, 2);
+    assert.match(stderr, /unknown option '--key-qouta=5'\n\(Did you mean --key-quota\?\)/);
+  }
+});
+
 test('invalid values are reported together, each with its setting, source and allowed values', () => {
   const config = file('log-level: loud\ndrain-timeout: 1.5\nmax-connections: many\nregions: [mars]\n');
   assert.deepEqual(
@@ -393,5 +409,5 @@ test('the result is deeply frozen, and survives a JSON round trip', () => {
 });
 
 test('a boolean setting refuses the property names of Object.prototype', () => {
-  for (const name of ['constructor', '__proto__']) assert.throws(() => flag(name, '.'), NotAllowed);
+  for (const name of ['constructor', '__proto__']) assert.throws(() => flag(name), NotAllowed);
 });

@@ -24,17 +24,17 @@ test('a start shares store-size if no node has given one, and replaces no value'
   assert.deepEqual(await start(200, 4), [100, 1]);
 });
 
-test('a node obeys the retention that a node of 0.4.0 has shared, and shares its own under that name', async (t) => {
+test('a node obeys the retention that another node has shared, until it shares its own', async (t) => {
   const opened = await temporaryStore();
   t.after(() => opened.destroy());
   const rows = await openRows(opened.store, new HmacAuthenticator());
   await rows.commit(
-    sharedSettingsTable.upsert(SHARED_SETTINGS_ROW, undefined, { 'journal-retention-days': 400 }),
+    sharedSettingsTable.upsert(SHARED_SETTINGS_ROW, undefined, { 'audit-retention-days': 400 }),
   );
   const live = new LiveSettings({ auditRetentionDays: 1 } as Settings, () => undefined);
   const shared = await SharedSettings.open(live, rows, undefined, silentLog);
   assert.deepEqual([live.current.auditRetentionDays, shared.differing()], [400, ['audit-retention-days']]);
   await shared.publish();
   const stored = await rows.get(sharedSettingsTable, SHARED_SETTINGS_ROW);
-  assert.equal(stored?.value['journal-retention-days'], 1);
+  assert.equal(stored?.value['audit-retention-days'], 1);
 });

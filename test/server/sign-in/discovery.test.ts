@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HttpHead } from '../../../src/base/net/http-head.ts';
 import { parseAs } from '../../../src/base/text/schema.ts';
-import { NO_SIGN_IN } from '../../../src/server/settings/sign-in.ts';
 import { signInDiscovery } from '../../../src/server/sign-in/discovery.ts';
 import { DISCOVERY_PATH, discoverySchema } from '../../../src/server/sign-in/documents.ts';
+import { NO_SIGN_IN } from '../../support/no-sign-in.ts';
 
 test("the document follows the settings, and its path is never left to a bucket's owner", async () => {
   let settings = NO_SIGN_IN;

@@ -19,7 +19,7 @@ test('a file that only root can read is a problem', {
   mkdirSync(data);
   chownSync(data, NOBODY, NOBODY);
   writeFileSync(key, '', { mode: 0o600 });
-  const env = { LOCKHOLM_HSM_HOST: 'hsm.example.com:2220', LOCKHOLM_HSM_HOST_KEY: key };
+  const env = { LOCKHOLM_MACHINES: `[{kind: hsm-host, address: hsm.example.com:2220, key: ${key}}]` };
   const settings = loadSettings({ flags: { data }, env, cwd: folder.path });
   assert.match((await findStartProblems(settings)).join(), /user cannot read .*\/key\..*chown 65534/);
   chownSync(key, NOBODY, NOBODY);

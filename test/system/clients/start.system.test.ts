@@ -25,6 +25,11 @@ test('servers have their own ports and data, and can be reset and stopped', asyn
 test('a failed start rejects with the reason', () =>
   assert.rejects(start({ init: 'missing.yaml' }), /did not start.*missing\.yaml/s));
 
+test('an unknown option is refused', () => {
+  const options = { args: [], inti: 'init.yaml' };
+  return assert.rejects(start(options), /"inti" is not an option of start, which has init and args/);
+});
+
 test('a server stops when the process that started it is killed', async () => {
   const script = `import { start } from 'lockholm';
     process.stdout.write((await start()).endpoint, () => process.kill(process.pid, 'SIGKILL'));`;

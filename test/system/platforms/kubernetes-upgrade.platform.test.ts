@@ -41,7 +41,7 @@ const ROLL_BACK = blockWith('docs/operations/upgrading.md', 'helm rollback');
 async function installEarlier(): Promise<void> {
   await run(`mkdir earlier; tar -xzf '${await earlierPackage()}' --strip-components 1 -C earlier`);
   const { settings } = parse(inFolder('values.yaml'));
-  writeValues({ settings: { ...settings, 'hsm-allow-list': POD_NETWORK, 'journal-retention-days': 400 } });
+  writeValues({ settings: { ...settings, 'hsm-allow-list': POD_NETWORK, 'audit-retention-days': 400 } });
   await install(
     INSTALL.replace(/^lockholm/m, EARLIER).replace(/packaging\S*/, `earlier/$& --set image=${EARLIER_IMAGE}`),
   );

@@ -7,6 +7,7 @@ import { copyFileSync, cpSync, mkdirSync, readFileSync, renameSync, writeFileSyn
 import { dirname, join, resolve } from 'node:path';
 import { type S3Call, s3Caller } from '../../server/services/s3/s3-raw.ts';
 import { element, succeeded } from '../../support/any-service.ts';
+import { machinesFlag } from '../../support/machines-setting.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres } from '../../support/postgres.ts';
 import { eventually } from './clock.ts';
 import { Machine } from './machine.ts';
@@ -62,7 +63,7 @@ export class Nodes extends Site {
       [
         `--store ${this.#database.replace(`:${POSTGRES_PASSWORD}`, '')} --store-size 100GiB`,
         `--store-password-file ${key('password')} --tls-cert ${key('tls.pem')} --tls-key ${key('tls.key')}`,
-        `--volume-host ${addressOf(3)}:4570 --volume-host-key ${key('volumes')}`,
+        ...machinesFlag({ kind: 'volume-host', address: `${addressOf(3)}:4570`, key: key('volumes') }),
         ...buckets.map(
           (name) =>
             `--${name} s3://${name}/year --${name}-endpoint http://${addressOf(4)}:4566 ` +

@@ -23,7 +23,7 @@ spec:
         {{- end }}
     spec:
       automountServiceAccountToken: false
-      # Kubernetes would add variables such as LOCKHOLM_PORT, which look like settings.
+      # Kubernetes would add variables such as LOCKHOLM_HSM_PORT for a Service lockholm-hsm, which is also a setting.
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ add .Values.shutdown.delaySeconds .Values.shutdown.drainSeconds .Values.shutdown.backupSeconds 10 }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}

@@ -3,7 +3,7 @@
 import { dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { didYouMean } from '../../../base/text/did-you-mean.ts';
-import { loadSettings, } from '../../../server/settings/settings.ts';
+import { loadSettings } from '../../../server/settings/settings.ts';
 import { writtenRows } from '../../../server/settings/table.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { filesBeside } from '../../installation/layout.ts';

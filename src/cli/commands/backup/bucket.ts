@@ -57,8 +57,7 @@ const SEAL_FLAGS = ['seal', 'seal-command', 'seal-pkcs11', 'machines'];
 
 function addFlags(command: Command, { flags }: BackupSettings, keys: readonly string[]): Command {
   for (const { key, takes, description, env } of flags)
-    if (keys.includes(key))
-      command.addOption(new Option(`--${key} ${takes}`, `${description} (${env})`));
+    if (keys.includes(key)) command.addOption(new Option(`--${key} ${takes}`, `${description} (${env})`));
   return command;
 }
 

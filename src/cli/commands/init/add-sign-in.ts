@@ -11,8 +11,9 @@ import { dirname, join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { ConnectionError } from '../../../base/net/connection-error.ts';
 import { environmentProxies } from '../../../base/net/proxy.ts';
+import { signInRows } from '../../../server/settings/rows/sign-in.ts';
 import { loadSettings, type Settings } from '../../../server/settings/settings.ts';
-import { signInRows } from '../../../server/settings/sign-in.ts';
+import { settingRows } from '../../../server/settings/table.ts';
 import { hostAndPort } from '../../../server/startup/endpoint.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
@@ -43,8 +44,15 @@ import { terminal } from '../../terminal/prompt.ts';
 import { checkIssuer } from './issuer-check.ts';
 import { isRunning } from './start-service.ts';
 
+const signInSettings = settingRows.filter(({ name }) => name in signInRows);
+
 /** The flags that may be given when SSO is added. */
-const KEYS = ['folder', 'profile', 'account', ...[...signInRows, ...signInQuestions].map(({ key }) => key)];
+const KEYS = [
+  'folder',
+  'profile',
+  'account',
+  ...[...signInSettings, ...signInQuestions].map(({ key }) => key),
+];
 
 /** Returns whether the answers only add SSO to a server that is already set up. */
 export async function addsSignIn(layout: Layout, given: Answers): Promise<boolean> {
@@ -61,7 +69,7 @@ export async function addSignIn(layout: Layout, given: Answers, isDryRun: boolea
   const before = writtenSettings(layout);
   const answers = await completeAnswers(given, terminal, signInQuestions);
   const values: Answers = { 'sign-in-account': answers.account, ...answers };
-  const rows = signInRows.filter(({ key }) => values[key] !== undefined);
+  const rows = signInSettings.filter(({ key }) => values[key] !== undefined);
   const flags = Object.fromEntries(rows.map(({ name, key }) => [name, values[key]]));
   const settings = asUsageError(() =>
     loadSettings({ flags: { ...flags, config: layout.settings }, env: {}, cwd: dirname(layout.settings) }),

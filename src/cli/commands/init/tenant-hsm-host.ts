@@ -49,8 +49,7 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
     throw new Failure('--from and --user need --restore.', EXIT_USAGE);
   const provider = providerIn(options);
   const api = await openAccount(options);
-  const listen =
-    answers.listen === undefined ? listenAddress(await defaultListen(api)) : settings.listen;
+  const listen = answers.listen === undefined ? listenAddress(await defaultListen(api)) : settings.listen;
   const address = hostAndPort(listen);
   const replacement =
     restore === undefined || dryRun

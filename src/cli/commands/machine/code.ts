@@ -23,7 +23,7 @@ export const reachedHost = ({ host }: ListenAddress): string =>
   ['0.0.0.0', '::'].includes(host) ? hostname() : host;
 
 const runningAddress = async (data: string): Promise<ListenAddress> =>
-  listenAddress((await describeMachine(data)).Address, data);
+  listenAddress((await describeMachine(data)).Address);
 
 /**
  * Stores a new code in the machine's data folder, and returns it as `KIND@HOST:PORT/SECRET`. The code works

@@ -83,7 +83,10 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
     if (before.keyHost !== null) throw refusal(`${config} names a key host already.`);
     const keyHostKey = keyFile ?? former.keyHostKey ?? join(dirname(before.seal), 'key-host-key');
     const withoutSeal = { seal: join(before.data, 'seal'), sealCommand: '', sealPkcs11: '' };
-    const machines = JSON.stringify([...hostsIn(before), { kind: 'key-host', address: keyHost, key: keyHostKey }]);
+    const machines = JSON.stringify([
+      ...hostsIn(before),
+      { kind: 'key-host', address: keyHost, key: keyHostKey },
+    ]);
     const settings = settingsFor({ config, machines, ...withoutSeal });
     const site = { layout: filesBeside(resolve(config)), settings };
     const { host } = assertDefined(settings.keyHost ?? undefined, 'key host');

@@ -22,8 +22,6 @@ import type { Declared, DeclaredSince, SuppliedIssuer } from '../records/declara
 import type { KeyHosts } from '../records/key-hosts.ts';
 import type { HsmFacts } from './hsms/hsm-facts.ts';
 
-
-
 /** The machine that the server runs on, and the other machines that it works with. */
 export interface Machine {
   readonly host: string;

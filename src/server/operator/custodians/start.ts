@@ -34,7 +34,9 @@ const ROOTS = 'attestation-roots';
  */
 function defaultSettings(): JsonObject {
   const defaults = loadSettings({ flags: {}, env: {}, cwd: '/' });
-  return Object.fromEntries(settingsNeedingApproval.map(({ key, name }) => [key, defaults[name]])) as JsonObject;
+  return Object.fromEntries(
+    settingsNeedingApproval.map(({ key, name }) => [key, defaults[name]]),
+  ) as JsonObject;
 }
 
 export interface OpenCustodians extends CustodianParts {
@@ -74,10 +76,7 @@ export async function openCustodians(
     sealedRules: () => domain.inForce.rulesSerial,
     givenSettings: () =>
       Object.fromEntries(
-        settingsNeedingApproval.map(({ key, name }) => [
-          key,
-          key === ROOTS ? rootsHash : live.given[name],
-        ]),
+        settingsNeedingApproval.map(({ key, name }) => [key, key === ROOTS ? rootsHash : live.given[name]]),
       ) as JsonObject,
     async adoptRules() {
       const serial = await applyApproved();

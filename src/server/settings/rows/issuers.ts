@@ -58,20 +58,19 @@ export const issuerRows = {
     default: '[]',
     defaultText: 'none',
     parse: issuerFiles,
-// Only the supervisor reads the files.
-access: 'none',
-monitored: 'none',
-secret: 'public',
-recoveryFiles: (items) =>
-// An account has one file for each issuer, so these names are distinct.
-items.map(({ issuer: url, accounts: [first], file }) => ({
-path: file,
-copy: `web-identity-keys-${encodeURIComponent(providerName(url))}-${first}`,
-})),
+    // Only the supervisor reads the files.
+    access: 'none',
+    monitored: 'none',
+    secret: 'public',
+    recoveryFiles: (items) =>
+      // An account has one file for each issuer, so these names are distinct.
+      items.map(({ issuer: url, accounts: [first], file }) => ({
+        path: file,
+        copy: `web-identity-keys-${encodeURIComponent(providerName(url))}-${first}`,
+      })),
     reloads: true,
     needsApproval: true,
     isShared: true,
     ifOutdated: 'unsafe',
   }),
 };
-

@@ -85,7 +85,11 @@ export const machineRows = {
     ifOutdated: 'unsafe',
   }),
   /** The addresses and networks from which a key host accepts servers. */
-  keyHostAllow: part<readonly string[]>({ ...local, initial: () => ['127.0.0.1', '::1'], ifOutdated: 'unsafe' }),
+  keyHostAllow: part<readonly string[]>({
+    ...local,
+    initial: () => ['127.0.0.1', '::1'],
+    ifOutdated: 'unsafe',
+  }),
   /** The address of the volume host; null if there is none. */
   volumeHost: part<ListenAddress | null>({
     initial: () => null,

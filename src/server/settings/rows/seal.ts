@@ -27,13 +27,13 @@ export const sealRows = {
     default: (data) => join(data, 'seal'),
     defaultText: '<data>/seal',
     parse: path,
-// Only the supervisor reads the file.
-access: 'none',
-// The seal's folder counts, because a changed seal is written beside the old file.
-monitored: (seal) => [{ id: 'seal', folder: dirname(seal) }],
-secret: 'collected',
-// The commands that write a seal also write its copy.
-recoveryFiles: 'none',
+    // Only the supervisor reads the file.
+    access: 'none',
+    // The seal's folder counts, because a changed seal is written beside the old file.
+    monitored: (seal) => [{ id: 'seal', folder: dirname(seal) }],
+    secret: 'collected',
+    // The commands that write a seal also write its copy.
+    recoveryFiles: 'none',
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
@@ -65,10 +65,10 @@ recoveryFiles: 'none',
   recoveryFolder: folder({
     description:
       'the recovery folder, which contains the copy of the seal that `lockholm doctor` checks; its disk does not need to stay connected',
-// The custody report checks whether the seal's copy is still on the machine.
-access: 'list',
-monitoredAs: null,
-secret: 'collected',
+    // The custody report checks whether the seal's copy is still on the machine.
+    access: 'list',
+    monitoredAs: null,
+    secret: 'collected',
     needsApproval: false,
     isShared: false,
     ifOutdated: 'harmless',

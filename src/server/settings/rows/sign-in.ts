@@ -82,4 +82,3 @@ export const signInRows = {
     parse: optional(certificate),
   }),
 };
-

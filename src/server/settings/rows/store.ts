@@ -36,8 +36,7 @@ const tlsFiles = (url: string | null): readonly (string | undefined)[] =>
  * Parses a size of at least 1 MiB, or 0. A smaller number probably lacks its unit, and would make the node
  * refuse every upload.
  */
-const optionalSize: Parser<number> = (raw) =>
-  String(raw) === '0' ? 0 : size('1MiB', '1024TiB')(raw);
+const optionalSize: Parser<number> = (raw) => (String(raw) === '0' ? 0 : size('1MiB', '1024TiB')(raw));
 
 export const storeRows = {
   /** The URL may contain a password. Null means SQLite. */
@@ -49,11 +48,11 @@ export const storeRows = {
     defaultText: 'SQLite in the data folder',
     parse: optionalDatabase,
     isSecret: true,
-access: { connect: socketFolders, file: tlsFiles },
-monitored: 'none',
-// The files that this URL names, and a password in it, count as the secret of `store-password-file`.
-secret: 'collected',
-recoveryFiles: 'none',
+    access: { connect: socketFolders, file: tlsFiles },
+    monitored: 'none',
+    // The files that this URL names, and a password in it, count as the secret of `store-password-file`.
+    secret: 'collected',
+    recoveryFiles: 'none',
     needsApproval: false,
     isShared: false,
     ifOutdated: 'fails',
@@ -61,10 +60,10 @@ recoveryFiles: 'none',
   storePasswordFile: file({
     description: 'a file with the database password; it is read again for each connection',
     defaultText: 'the password in the URL',
-access: 'read',
-secret: 'database-password',
-isSecretUsed: ({ store }) => store !== null,
-isInRecoveryFolder: true,
+    access: 'read',
+    secret: 'database-password',
+    isSecretUsed: ({ store }) => store !== null,
+    isInRecoveryFolder: true,
     needsApproval: false,
     isShared: false,
     ifOutdated: 'fails',
@@ -101,4 +100,3 @@ isInRecoveryFolder: true,
     ifOutdated: 'harmless',
   }),
 };
-

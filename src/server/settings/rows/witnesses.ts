@@ -29,16 +29,16 @@ const witnesses: Parser<readonly Witness[]> = (raw) => {
 
 export const witnessRows = {
   witnesses: setting({
-  takes: '<list>',
-  description:
-    'the witnesses that cosign audit log checkpoints, each as `KEY URL`; see docs/audit/verifying-the-audit-log.md',
-  default: '',
-  defaultText: 'none',
-  parse: witnesses,
-  reloads: true,
-  needsApproval: false,
-  isShared: true,
-  // A restore from older settings is unsafe if they lack one of the current witnesses.
-  ifOutdated: { unsafeIf: (saved, present) => hasMore(present, saved) },
+    takes: '<list>',
+    description:
+      'the witnesses that cosign audit log checkpoints, each as `KEY URL`; see docs/audit/verifying-the-audit-log.md',
+    default: '',
+    defaultText: 'none',
+    parse: witnesses,
+    reloads: true,
+    needsApproval: false,
+    isShared: true,
+    // A restore from older settings is unsafe if they lack one of the current witnesses.
+    ifOutdated: { unsafeIf: (saved, present) => hasMore(present, saved) },
   }),
 };

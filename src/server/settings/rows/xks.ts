@@ -18,21 +18,21 @@ const none = { default: '', defaultText: 'none' };
 
 export const xksAllowListRows = {
   xksAllowList: withPaths({
-  takes: '<file>',
-  description:
-    'a file that lists the private addresses, ports and CAs that external key stores may use; see docs/kms/external-key-stores.md',
-  default: '',
-  defaultText: 'public addresses only',
-  parse: xksAllowList,
-// Only the supervisor reads the file.
-access: 'none',
-monitored: 'none',
-secret: 'public',
-recoveryFiles: 'none',
-  reloads: true,
-  needsApproval: false,
-  isShared: true,
-  ifOutdated: { unsafeIf: hasMore },
+    takes: '<file>',
+    description:
+      'a file that lists the private addresses, ports and CAs that external key stores may use; see docs/kms/external-key-stores.md',
+    default: '',
+    defaultText: 'public addresses only',
+    parse: xksAllowList,
+    // Only the supervisor reads the file.
+    access: 'none',
+    monitored: 'none',
+    secret: 'public',
+    recoveryFiles: 'none',
+    reloads: true,
+    needsApproval: false,
+    isShared: true,
+    ifOutdated: { unsafeIf: hasMore },
   }),
 };
 
@@ -61,27 +61,27 @@ export const xksRows = {
     description:
       'the TLS certificate and chain of the XKS listener (PEM); it is reloaded when the file changes',
     defaultText: 'the same as for the API',
-access: 'read',
-secret: 'public',
-isInRecoveryFolder: true,
+    access: 'read',
+    secret: 'public',
+    isInRecoveryFolder: true,
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
   }),
   xksTlsKey: file({
     description: 'the private key of the XKS listener’s certificate (PEM)',
-access: 'read',
-secret: TLS_KEY,
-isInRecoveryFolder: true,
+    access: 'read',
+    secret: TLS_KEY,
+    isInRecoveryFolder: true,
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
   }),
   xksClientCa: file({
     description: 'require XKS clients to present a certificate from one of these CAs (PEM)',
-access: 'read',
-secret: 'public',
-isInRecoveryFolder: true,
+    access: 'read',
+    secret: 'public',
+    isInRecoveryFolder: true,
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
@@ -96,4 +96,3 @@ isInRecoveryFolder: true,
     ifOutdated: 'unsafe',
   }),
 };
-

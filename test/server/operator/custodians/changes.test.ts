@@ -9,6 +9,7 @@ import { putRules } from '../../../../src/server/operator/custodians/operations/
 import { openCustodians } from '../../../../src/server/operator/custodians/start.ts';
 import { orderTable } from '../../../../src/server/orders/records.ts';
 import type { ApiProcessRows } from '../../../../src/server/platform/database/rows-contract.ts';
+import { rulesTable } from '../../../../src/server/platform/service/custodians/rules.ts';
 import type { OperatorOperation } from '../../../../src/server/platform/service/operator/operation.ts';
 import type { Domain } from '../../../../src/server/rotation/domain-keys/domain.ts';
 import type { StartContext } from '../../../../src/server/settings/start-context.ts';
@@ -152,12 +153,22 @@ test('a request for settings outlasts a reload of the same settings', async () =
   assert.deepEqual(custodians.heldBack(), []);
 });
 
-test('the retention is approved under its name of 0.4.0, and shown under the present one', async (t) => {
-  assert.ok('journal-retention-days' in custodians.givenSettings());
+test('the retention is approved and shown under its name in the configuration file', async (t) => {
+  assert.ok('audit-retention-days' in custodians.givenSettings());
   t.mock.property(given, 'auditRetentionDays', 1);
   await custodians.adoptRules();
   assert.deepEqual([applied.auditRetentionDays, custodians.heldBack()], [null, ['audit-retention-days']]);
   assert.match(JSON.stringify(await draft(data, 'ApproveSettings', {})), /audit-retention-days is 1/);
+});
+
+test('a setting that the stored rules lack is approved only at its default', async (t) => {
+  const stored = (await loadRules(custodians)) ?? assert.fail();
+  const { 'backup-days': _, ...settings } = stored.value.settings ?? {};
+  await overwriteRow(rows, rulesTable.name, stored.id, { ...stored.value, settings });
+  t.after(() => overwriteRow(rows, rulesTable.name, stored.id, stored.value));
+  t.mock.property(given, 'backupDays', 0);
+  await custodians.adoptRules();
+  assert.deepEqual([applied.backupDays, custodians.heldBack()], [7, ['backup-days']]);
 });
 
 test('a request from before a restore is refused', async () => {

@@ -58,7 +58,7 @@ test('each folder is reported if its own disk is nearly full', async (t) => {
     'hsm-backups': 'data/hsm-backups',
     seal: 'keys',
     backup: 'repo',
-    'lone-snapshots': 'lone',
+    'on-demand-backups': 'lone',
   })) {
     low = join(cwd, folder);
     assert.equal(describeLowDisks(await measure(cwd, noHosts)), `${id} has 3 MiB free`);

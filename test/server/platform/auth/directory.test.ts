@@ -23,9 +23,9 @@ import {
 import type { Rows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { buildService } from '../../../../src/server/platform/service/build.ts';
 import { iamService } from '../../../../src/server/services/iam/index.ts';
-import { NO_SIGN_IN } from '../../../../src/server/settings/sign-in.ts';
 import { newCall } from '../../../support/calls.ts';
 import { localEngine } from '../../../support/local-engine.ts';
+import { NO_SIGN_IN } from '../../../support/no-sign-in.ts';
 import { createEntity } from './entities.ts';
 import { accessKeyId, account, openWorld } from './world.ts';
 

@@ -170,7 +170,6 @@ test('a store with its own certificate authority is reached only with that', asy
   const settings = {
     url: 's3://absent',
     endpoint: server.endpoint,
-    region: 'us-east-1',
     credentials: server.credentialsFile,
     proxies: NO_PROXIES,
   };

@@ -35,7 +35,6 @@ export class HoldingStore {
     return {
       url: 's3://bucket/p',
       endpoint,
-      region: 'us-east-1',
       proxies: NO_PROXIES,
       ca: null,
       credentials: null,

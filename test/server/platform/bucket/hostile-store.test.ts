@@ -30,7 +30,6 @@ async function open(
   const settings = {
     url: 's3://bucket/p',
     endpoint,
-    region: 'us-east-1',
     ca,
     credentials: null,
     proxies: NO_PROXIES,

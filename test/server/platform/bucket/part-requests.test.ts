@@ -35,7 +35,6 @@ test('a part that is read from its start takes two requests, and no more bytes t
   const settings = {
     url: 's3://bucket/p',
     endpoint,
-    region: 'us-east-1',
     proxies: NO_PROXIES,
     ca: null,
     credentials: null,
@@ -61,7 +60,7 @@ test('a part that is read from its start takes two requests, and no more bytes t
 });
 
 test('the name of content cannot lead to another object of the bucket', async () => {
-  const settings = { url: 's3://bucket/p', endpoint: 'http://127.0.0.1:1', region: 'us-east-1' };
+  const settings = { url: 's3://bucket/p', endpoint: 'http://127.0.0.1:1' };
   const bucket = new ContentBucket({ ...settings, proxies: NO_PROXIES, ca: null, credentials: null }, '');
   await assert.rejects(async () => bucket.remove('../owner.json'), /named by its generation/);
 });

@@ -23,7 +23,7 @@ const inDocument =
       .end(`<Error><Code>AuthorizationHeaderMalformed</Code><Region>${region()}</Region></Error>`);
 
 /** Opens a store that accepts only the Region `garage`. `signed` lists the Region of each request. */
-async function open(t: TestContext, refuse: Refusal, { line = '', region = null as string | null } = {}) {
+async function open(t: TestContext, refuse: Refusal, { line = '' } = {}) {
   const signed: (string | undefined)[] = [];
   const server = createServer((request, reply) => {
     signed.push(request.headers.authorization?.split('/')[2]);
@@ -38,7 +38,7 @@ async function open(t: TestContext, refuse: Refusal, { line = '', region = null 
   const credentials = join(await temporaryFolder(t), 'credentials');
   writeFileSync(credentials, `[default]\naws_access_key_id = id\naws_secret_access_key = secret\n${line}`);
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const settings = { url: 's3://bucket/p', endpoint, region, proxies: NO_PROXIES, ca: null, credentials };
+  const settings = { url: 's3://bucket/p', endpoint, proxies: NO_PROXIES, ca: null, credentials };
   return { signed, bucket: new BucketClient(settings, { attempts: 1 }) };
 }
 
@@ -63,12 +63,6 @@ test('the credentials file gives the Region of a store that names none', async (
     line: 'region = garage',
   });
   assert.deepEqual([await bucket.size('a'), signed], [1, ['garage']]);
-});
-
-test('a Region in the settings is never replaced', async (t) => {
-  const { bucket, signed } = await open(t, inHeader, { line: 'region = garage', region: 'eu-west-1' });
-  await assert.rejects(bucket.get('a', 1), { code: 'refused' });
-  assert.deepEqual(signed, ['eu-west-1']);
 });
 
 test('a store that names ever new Regions, or one that is not a name, is refused', async (t) => {

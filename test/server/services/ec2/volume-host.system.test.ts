@@ -57,7 +57,7 @@ const facts = [
 ];
 writeFileSync(
   path('settings.yaml'),
-  JSON.stringify({ 'volume-host': address, 'volume-host-key': keyFile, facts }),
+  JSON.stringify({ machines: [{ kind: 'volume-host', address, key: keyFile }], facts }),
 );
 const postgres = await startPostgres();
 const database = await postgres.createDatabase();

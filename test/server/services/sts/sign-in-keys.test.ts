@@ -15,8 +15,8 @@ import { findLongTermKeys } from '../../../../src/server/services/lockholm/peopl
 import type { IssuerSettings } from '../../../../src/server/services/sts/issuer-keys.ts';
 import { personClaims } from '../../../../src/server/services/sts/people.ts';
 import { WebIdentityVerifier } from '../../../../src/server/services/sts/web-identity.ts';
-import { NO_SIGN_IN } from '../../../../src/server/settings/sign-in.ts';
 import { ACCOUNT, startKms } from '../../../support/kms.ts';
+import { NO_SIGN_IN } from '../../../support/no-sign-in.ts';
 import { startOidcIssuer } from '../../../support/oidc-issuer.ts';
 import { damageRow, overwriteRow } from '../../../support/rows.ts';
 import { certificateFor } from '../../../support/xks-proxy.ts';

@@ -19,12 +19,12 @@ import {
 } from '../../../../custody/names.ts';
 import { type KindName, kindNames } from '../../../platform/machines/names.ts';
 import type { RegisteredMachine } from '../../../platform/machines/register.ts';
+import type { FileSecret } from '../../../settings/path-facts.ts';
 import type { Callers } from '../callers/callers.ts';
 import { type Disks, dataKeyPeriods, isVolumeKey } from '../copies/disks.ts';
 import type { Related } from '../copies/related.ts';
 import { type ClusterWithMaterial, claimsOf, hsmFacts } from '../hsms/hsm.ts';
 import type { MaterialContext } from '../secrets/materials.ts';
-import type { FileSecret } from '../../../settings/path-facts.ts';
 import type { Machine } from '../sources.ts';
 import { keyHostAccessFacts, keyHostMachineFacts, presentKeyHosts } from './key-hosts.ts';
 import { hostsOf, registerOf } from './register.ts';

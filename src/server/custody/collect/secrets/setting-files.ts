@@ -7,13 +7,13 @@
 import { enforced, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { API_PROCESS, DATABASE, volumeHostName } from '../../../../custody/names.ts';
+import type { FileSecret } from '../../../settings/path-facts.ts';
 import type { BackupGroup } from '../copies/backups.ts';
 import { isVolumeKey } from '../copies/disks.ts';
 import { presentKeyHosts } from '../machines/key-hosts.ts';
 import { machinesOf } from '../machines/nodes.ts';
 import { hostsOf, registerOf } from '../machines/register.ts';
 import type { People } from '../parties/people.ts';
-import type { FileSecret } from '../../../settings/path-facts.ts';
 import type { Machine } from '../sources.ts';
 import type { KeyHistory } from './key-history.ts';
 
