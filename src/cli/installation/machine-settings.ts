@@ -31,7 +31,7 @@ export function setMachines(file: DeclarationsFile, settings: Settings): void {
   else file.delete('machines');
 }
 
-/** Returns the argument of `lockholm admin set` that changes a server's key host, and keeps its other hosts. */
+/** Returns the argument of `lockholm admin set` that changes only the key host in `machines`. */
 export function changeOfKeyHost(settings: Settings, change: Partial<HostEntry>): string {
   const hosts = hostsIn(settings).map((host) => (host.kind === 'key-host' ? { ...host, ...change } : host));
   return `machines=${JSON.stringify(hosts)}`;

@@ -14,8 +14,8 @@
 export type Consequence = 'fails' | 'unsafe' | 'harmless';
 
 /**
- * A fixed consequence, or the case in which a restore is unsafe: one saved value, or a test of the saved value
- * and the current value. Any other difference is harmless. The test is called only if the values differ.
+ * A fixed consequence, or the case in which a restore is unsafe: one saved value, or a test of the saved and
+ * the current value. Any other difference is harmless. The test is called only if the values differ.
  */
 export type IfOutdated<T> =
   | Consequence
