@@ -27,7 +27,6 @@ import {
   optionalPath,
   path,
   regions,
-  size,
 } from './parsers.ts';
 import type { StorageSettings } from './path-facts.ts';
 import {
@@ -40,12 +39,14 @@ import {
   withNames,
   withPaths,
 } from './row.ts';
+import { auditRows } from './rows/audit.ts';
 import { backupRows } from './rows/backup.ts';
 import { consoleRows } from './rows/console.ts';
 import { issuerRows } from './rows/issuers.ts';
 import { machineRows, machinesList } from './rows/machines.ts';
 import { objectRows } from './rows/objects.ts';
 import { proxyRows } from './rows/proxy.ts';
+import { requestRows } from './rows/requests.ts';
 import { sealRows } from './rows/seal.ts';
 import { signInRows } from './rows/sign-in.ts';
 import { storeRows } from './rows/store.ts';
@@ -252,37 +253,7 @@ const declarations = {
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  /** In bytes. */
-  journalSegmentSize: setting({
-    takes: '<size>',
-    description: 'the size at which a new audit log segment starts',
-    default: '256MiB',
-    parse: size('64KiB', '4GiB'),
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'harmless',
-  }),
-  /** In bytes per day. */
-  auditBudget: setting({
-    takes: '<size>',
-    description:
-      'how much each account’s denied requests, and separately its unsigned requests, may add to the audit log per day before they are throttled',
-    default: '1GiB',
-    parse: size('1MiB', '65536GiB'),
-    reloads: true,
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'harmless',
-  }),
-  auditRetentionDays: setting({
-    takes: '<days>',
-    description: 'the age at which audit log segments are deleted; 0 keeps them indefinitely',
-    default: '0',
-    parse: integer(0, 36_500),
-    needsApproval: true,
-    isShared: true,
-    ifOutdated: { unsafeIf: isSooner },
-  }),
+  ...auditRows,
   ...witnessRows,
   domainKeyRotationDays: setting({
     takes: '<days>',
@@ -307,85 +278,7 @@ const declarations = {
     ifOutdated: 'harmless',
   }),
   ...backupRows,
-  anonymousRequests: setting({
-    takes: '<number>',
-    description:
-      'the maximum rate of unsigned requests per second to an account’s public buckets; 0 refuses them all',
-    default: '100',
-    parse: integer(0, 100_000),
-    reloads: true,
-    needsApproval: false,
-    isShared: true,
-    ifOutdated: { unsafeIf: (saved, present) => saved > 0 && present === 0 },
-  }),
-  jsonValues: setting({
-    takes: '<number>',
-    description: 'the maximum number of member names and values in the JSON body of one request',
-    default: '20000',
-    parse: integer(20_000, 1_000_000),
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'harmless',
-  }),
-  drainTimeout: setting({
-    takes: '<seconds>',
-    description: 'how long a shutdown waits for running requests',
-    default: '10',
-    parse: integer(0, 3_600),
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'harmless',
-  }),
-  maxConnections: setting({
-    takes: '<number>',
-    description:
-      'the maximum number of open connections; at the limit, the oldest connection without a signed request is closed',
-    default: '10000',
-    parse: integer(1, 1_000_000),
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'harmless',
-  }),
-  maxConnectionsPerAddress: setting({
-    takes: '<number>',
-    description: 'the maximum number of open connections from one address or one IPv6 /64 network',
-    default: '1000',
-    parse: integer(1, 1_000_000),
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'harmless',
-  }),
-  trustedProxies: setting({
-    takes: '<networks>',
-    description: 'the addresses and networks of TLS-terminating proxies whose forwarding headers are trusted',
-    default: '',
-    defaultText: 'none',
-    parse: networks,
-    needsApproval: true,
-    isShared: false,
-    // If an outdated list lacks a proxy, policies see the proxy's address instead of its clients' addresses.
-    ifOutdated: 'unsafe',
-  }),
-  keyQuota: setting({
-    takes: '<number>',
-    description: 'the maximum number of customer managed keys per account and Region',
-    default: '100000',
-    parse: integer(1, 10_000_000),
-    reloads: true,
-    needsApproval: false,
-    isShared: true,
-    ifOutdated: 'harmless',
-  }),
-  requestQuotas: setting({
-    takes: '<off|aws>',
-    description: 'set to aws to throttle each account’s KMS requests at the same rates as AWS',
-    default: 'off',
-    parse: oneOf(['off', 'aws']),
-    reloads: true,
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'harmless',
-  }),
+  ...requestRows,
   attestationRoots: file({
     description: 'the root certificates to trust for attestation documents in `Recipient` (PEM)',
     defaultText: "AWS's root for Nitro Enclaves and NitroTPM",

@@ -61,7 +61,7 @@ test('the example command, settings and problem compile and run', () => {
   // The examples change only the program, and the types of the tests take much longer to check.
   writeFileSync(
     inCopy('tsconfig.src.json'),
-    JSON.stringify({ extends: './tsconfig.json', include: ['src'] }),
+    JSON.stringify({ extends: './tsconfig.json', include: ['src', 'tools/types/commander.d.ts'] }),
   );
   run('node_modules/.bin/tsc', '--project', 'tsconfig.src.json');
   run('tools/generate/main.ts');
