@@ -8,6 +8,7 @@ import { openDataFolder } from '../../src/base/files/data-folder.ts';
 import { type BackupTarget, writeBackupTarget } from '../../src/keys/hsm-host/backup-target.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 import { reservePorts } from './free-address.ts';
+import { machinesFlag } from './machines-setting.ts';
 
 export interface HsmMachine {
   /** HOST:PORT */
@@ -117,6 +118,6 @@ export async function spawnHsmMachine(
 
 /** Flags of `lockholm serve` that use the HSMs there. */
 export const withHsmsAt = ({ address, keyFile, hsmPort }: HsmMachine): readonly string[] => [
-  ...['--hsm-host', address, '--hsm-host-key', keyFile],
+  ...machinesFlag({ kind: 'hsm-host', address, key: keyFile, exclusive: true }),
   ...['--hsm-port', String(hsmPort)],
 ];

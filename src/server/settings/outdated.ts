@@ -14,18 +14,21 @@
 export type Consequence = 'fails' | 'unsafe' | 'harmless';
 
 /**
- * A fixed consequence, or a function of the saved value and the current value. The function is called only if
- * they differ.
+ * A fixed consequence, or the case in which a restore is unsafe: one saved value, or a test of the saved and
+ * the current value. Any other difference is harmless. The test is called only if the values differ.
  */
-export type IfOutdated<T> = Consequence | { judge(saved: T, present: T): Consequence };
+export type IfOutdated<T> =
+  | Consequence
+  | { readonly unsafeValue: T }
+  | { unsafeIf(saved: T, present: T): boolean };
 
-/**
- * Declares that a restore is less safe if `isWeaker` holds for the saved value, and that the difference is
- * otherwise harmless.
- */
-export const unsafeIf = <T>(isWeaker: (saved: T, present: T) => boolean): IfOutdated<T> => ({
-  judge: (saved, present) => (isWeaker(saved, present) ? 'unsafe' : 'harmless'),
-});
+/** Returns the consequence of restoring with `saved`, which differs from `present`. */
+export function consequenceOf<T>(ifOutdated: IfOutdated<T>, saved: T, present: T): Consequence {
+  if (typeof ifOutdated === 'string') return ifOutdated;
+  const isUnsafe =
+    'unsafeValue' in ifOutdated ? ifOutdated.unsafeValue === saved : ifOutdated.unsafeIf(saved, present);
+  return isUnsafe ? 'unsafe' : 'harmless';
+}
 
 /** Whether the saved number of days expires something sooner than the current number. 0 means never. */
 export const isSooner = (saved: number, present: number): boolean =>

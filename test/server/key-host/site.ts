@@ -12,6 +12,7 @@ import { KeyHostClient, type KeyHostOptions } from '../../../src/server/key-host
 import { HostedSeal } from '../../../src/server/key-host/hosted-seal.ts';
 import { KeyHostListener } from '../../../src/server/key-host/listener.ts';
 import { UseRecord } from '../../../src/server/key-host/use-record.ts';
+import { machinesFlag } from '../../support/machines-setting.ts';
 import { createBackoff } from '../../support/polling.ts';
 
 export const LOOPBACK = ['127.0.0.1'];
@@ -68,7 +69,7 @@ export async function startHost(createdOn: 'server' | 'key-host' = 'key-host') {
     key,
     events,
     record,
-    serverArgs: ['--key-host', `127.0.0.1:${address.port}`, '--key-host-key', keyFile],
+    serverArgs: machinesFlag({ kind: 'key-host', address: `127.0.0.1:${address.port}`, key: keyFile }),
     /** Returns the flags with which `seal move` names this host, with a new enrollment code. */
     moveArgs: async () => [
       '--machine',

@@ -8,7 +8,7 @@ import { verifierKey } from '../../../src/base/tlog/note.ts';
 import { flag } from '../../../src/server/settings/parsers.ts';
 import { NotAllowed } from '../../../src/server/settings/problems.ts';
 import { freezeSettings, loadSettings, type Settings } from '../../../src/server/settings/settings.ts';
-import { settingRows } from '../../../src/server/settings/table.ts';
+import { settingRows, writtenRows } from '../../../src/server/settings/table.ts';
 import { file, folder, load, problems } from './settings-fixture.ts';
 
 const witness = (name: string) => `${verifierKey('witness', name, Buffer.alloc(32)).text} https://${name}`;
@@ -42,7 +42,6 @@ test('defaults need no file', () => {
     domainKeyRotationDays: 30,
     objects: null,
     objectsEndpoint: null,
-    objectsRegion: null,
     objectsCa: null,
     objectsCredentials: null,
     objectsGraceDays: 30,
@@ -50,7 +49,6 @@ test('defaults need no file', () => {
     abandonedUploadDays: 7,
     backup: null,
     backupEndpoint: null,
-    backupRegion: null,
     backupCa: null,
     backupCredentials: null,
     backupDays: 7,
@@ -163,7 +161,6 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     domainKeyRotationDays: ['1', '2', '3'],
     objects: ['s3://file', 's3://variable/a', 's3://flag/a/b'],
     objectsEndpoint: ['http://h:1', 'http://h:2', 'https://h'],
-    objectsRegion: ['eu-west-1', 'eu-west-2', 'auto'],
     objectsCa: ['/c/file', '/c/variable', '/c/flag'],
     objectsCredentials: ['/c/file', '/c/variable', '/c/flag'],
     objectsGraceDays: ['1', '2', '3'],
@@ -171,7 +168,6 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     abandonedUploadDays: ['1', '2', '3'],
     backup: ['/a', '/b', '/c'],
     backupEndpoint: ['http://a', 'https://b', 'https://c:9000/'],
-    backupRegion: ['a', 'b', 'c'],
     backupCa: ['/a', '/b', '/c'],
     backupCredentials: ['/a', '/b', '/c'],
     backupDays: ['1', '2', '3'],
@@ -219,17 +215,9 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     signInAccount: ['"111111111111"', '222222222222', '333333333333'],
     signInCa: [certificate(0), certificate(1), certificate(2)],
     volumeListen: ['h:1', 'h:2', 'h:3'],
-    volumeHost: ['h:1', 'h:2', 'h:3'],
-    volumeHostKey: ['/k/file', '/k/variable', '/k/flag'],
-    keyHost: ['h:1', 'h:2', 'h:3'],
-    keyHostKey: ['/k/file', '/k/variable', '/k/flag'],
-    keyHostAllow: ['10.0.0.1', '10.0.0.2', '10.0.0.3'],
     hsmAllowList: ['10.0.0.1', '10.0.0.2', '10.0.0.3'],
     hsmFiles: ['/h/file', '/h/variable', '/h/flag'],
-    hsmHost: ['h:1', 'h:2', 'h:3'],
     devices: [devicesFile('a'), devicesFile('b'), devicesFile('c')],
-    hsmHosts: ['[{address: h:1, key: a}]', '[{address: h:2, key: a}]', '[{address: h:3, key: a}]'],
-    hsmHostKey: ['/k/file', '/k/variable', '/k/flag'],
     facts: [
       '[{fact: tls, process: h1, declared-by: A, declared-at: "2026-01-01"}]',
       '[{fact: tls, process: h2, declared-by: A, declared-at: "2026-01-01"}]',
@@ -242,7 +230,6 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     objectsEndpoint: { objects: 's3://bucket/a', objectsCredentials: '/partner' },
     storePasswordFile: { store: 'postgres://u@h/a' },
     nodes: { store: 'postgres://u@h/a' },
-    volumeHost: { store: 'postgres://u@h/a' },
     tlsCert: { tlsKey: '/partner' },
     tlsKey: { tlsCert: '/partner' },
     xksTlsCert: { xksTlsKey: '/partner' },
@@ -261,7 +248,9 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     'backupOutage',
     'sandbox',
   ];
-  for (const { name, key, env, takes } of settingRows.filter((row) => !withTwoValues.includes(row.name))) {
+  for (const row of settingRows) {
+    if (row.isPart || withTwoValues.includes(row.name)) continue;
+    const { name, key, env, takes } = row;
     const [inFile, inVariable, inFlag] = values[name] ?? assert.fail(`${name} is not tested`);
     const config = { config: file(`${key}: ${inFile}\n`), ...partners[name] };
     const parsed = (run: () => Settings) => JSON.stringify(run()[name]);
@@ -278,7 +267,7 @@ test('a flag overrides a variable, which overrides the file, for every setting',
 });
 
 test('every setting but the declared facts has a flag', () => {
-  const without = settingRows.filter(({ takes }) => takes === undefined).map(({ name }) => name);
+  const without = writtenRows.filter(({ takes }) => takes === undefined).map(({ name }) => name);
   assert.deepEqual(without, ['facts']);
 });
 
@@ -333,21 +322,6 @@ test('the address range for HSMs must be a /16 loopback network', () => {
     assert.match(refusal(network), /is not allowed: 127\.0\.0\.0\/16 to 127\.255\.0\.0\/16/);
 });
 
-test('unknown names are refused with their location and the closest match', () => {
-  assert.deepEqual(
-    problems(() => load({ config: file('log-level: info\nlisten-on: h:1\nlisen: h:1\nzzzzzzzz: 1\n') })),
-    [
-      'lockholm.yaml:2: "listen-on" is not a setting of Lockholm',
-      'lockholm.yaml:3: "lisen" is not a setting of Lockholm (did you mean "listen"?)',
-      'lockholm.yaml:4: "zzzzzzzz" is not a setting of Lockholm',
-    ],
-  );
-  assert.deepEqual(
-    problems(() => load({}, { LOCKHOLM_LISEN: 'h:1', OTHER: 'x' })),
-    ['environment: LOCKHOLM_LISEN is not a setting of Lockholm (did you mean "LOCKHOLM_LISTEN"?)'],
-  );
-});
-
 test('invalid values are reported together, each with its setting, source and allowed values', () => {
   const config = file('log-level: loud\ndrain-timeout: 1.5\nmax-connections: many\nregions: [mars]\n');
   assert.deepEqual(
@@ -392,5 +366,5 @@ test('the result is deeply frozen, and survives a JSON round trip', () => {
 });
 
 test('a boolean setting refuses the property names of Object.prototype', () => {
-  for (const name of ['constructor', '__proto__']) assert.throws(() => flag(name, '.'), NotAllowed);
+  for (const name of ['constructor', '__proto__']) assert.throws(() => flag(name), NotAllowed);
 });

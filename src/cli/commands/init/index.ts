@@ -13,11 +13,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { type Command, Option } from 'commander';
 import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';
 import { hostsIn } from '../../../server/settings/machine-entries.ts';
-import { renamings } from '../../../server/settings/renamed.ts';
 import { type Layout, layoutFor } from '../../installation/layout.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
 import { OFF_SITE_BACKUP } from '../../off-site-backup/code.ts';
 import { givenFlags } from '../../program/program.ts';
+import { suggestHiddenOptions } from '../../program/suggestions.ts';
 import { completeAnswers, readAnswers } from '../../setup/answers.ts';
 import { refuseDevelopmentData, refuseDevelopmentRecoveryFolder } from '../../setup/development-data.ts';
 import { refusal } from '../../setup/machine-plan.ts';
@@ -109,13 +109,13 @@ export function registerInit(program: Command): void {
     )
     .allowExcessArguments();
   const command = addMachineOptions(addShareOption(withOwn));
-  for (const { key, takes, text, isFormer = false, isForProviders } of questions) {
-    const option = new Option(`--${key} ${takes}`, text).hideHelp(isFormer);
+  for (const { key, takes, text, isForProviders } of questions) {
+    const option = new Option(`--${key} ${takes}`, text);
     command.addOption(isForProviders ? option.helpGroup(FOR_PROVIDERS) : option);
   }
   for (const { key, takes } of unaskedSettings) command.addOption(new Option(`--${key} ${takes}`).hideHelp());
-  for (const { former } of renamings) command.addOption(new Option(`--${former.key} <value>`).hideHelp());
   groupOptions(command.options);
+  suggestHiddenOptions(command);
   command.action(async (options) => {
     const { dryRun = false, anotherNode, restore, at, share, machine, keyFile } = options;
     refuseArguments(command.args);

@@ -1,19 +1,20 @@
 /**
  * Produces the facts (inputs of the custody report's rules) about the secrets in files that the configuration
  * names, such as the database password: who can read each file, and what access its secret gives.
- * server/operator/custody/setting-files.ts maps settings to these secrets.
+ * Each setting declares which of these secrets its file has (server/settings/path-facts.ts).
  */
 
 import { enforced, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { API_PROCESS, DATABASE, volumeHostName } from '../../../../custody/names.ts';
+import type { FileSecret } from '../../../settings/path-facts.ts';
 import type { BackupGroup } from '../copies/backups.ts';
 import { isVolumeKey } from '../copies/disks.ts';
 import { presentKeyHosts } from '../machines/key-hosts.ts';
 import { machinesOf } from '../machines/nodes.ts';
 import { hostsOf, registerOf } from '../machines/register.ts';
 import type { People } from '../parties/people.ts';
-import type { FileSecret, Machine } from '../sources.ts';
+import type { Machine } from '../sources.ts';
 import type { KeyHistory } from './key-history.ts';
 
 interface Context {
